@@ -15,28 +15,29 @@ const (
 
 // Cluster is a whole cluster, as one of its servers sees it.
 type Cluster struct {
-	Asked uint64 `json:"asked"` // ID of the server that queried the others
-	ID    string `json:"cluster_id"`
-	Level uint64 `json:"level"`
+	Asked uint64 `json:"asked"`      // the ID of the responding server, which queried the others
+	ID    string `json:"cluster_id"` // the cluster's ID
+	Level uint64 `json:"level"`      // the feature level
 	// Leader is the ID of the leader that a majority of the voters follows, or otherwise of the
 	// leader known to the server in Asked. It is 0 if there is none.
 	Leader   uint64    `json:"leader"`
-	Problems []Problem `json:"problems"` // all servers' problems, in the order of [Codes]
-	Servers  []Server  `json:"servers"`  // sorted by ID
+	Problems []Problem `json:"problems"` // all servers' problems, with causes before their effects
+	Servers  []Server  `json:"servers"`  // the members, sorted by ID
 
-	Notices []Problem `json:"notices,omitempty"` // all servers' notices; see [Report]
+	Notices []Problem `json:"notices,omitempty"` // all servers' notices
 
-	Raise *Raise `json:"raise,omitempty"` // nil unless a server supports a higher feature level
+	// Raise is the automatic raise; set only if a server supports a higher feature level.
+	Raise *Raise `json:"raise,omitempty"`
 
-	Migration *Migration `json:"migration,omitempty"` // nil unless the cluster was created to take over from ZooKeeper
+	Migration *Migration `json:"migration,omitempty"` // set only if the cluster was created to take over from ZooKeeper
 }
 
 // Server is one member of a cluster.
 type Server struct {
-	ID       uint64 `json:"id"`
-	RaftAddr string `json:"raft_addr"`
-	Role     string `json:"role"` // leader, voter, joining or observer
-	Answers  bool   `json:"answers"`
+	ID       uint64 `json:"id"`        // the server's ID
+	RaftAddr string `json:"raft_addr"` // its Raft address
+	Role     string `json:"role"`      // leader, voter, joining or observer
+	Answers  bool   `json:"answers"`   // true if it responds
 	// Starting is set if the server responds but is still loading its data. Report is then nil.
 	Starting bool `json:"starting,omitempty"`
 	// SilentSince is when an unresponsive member was last heard from, if that is known.
@@ -44,36 +45,34 @@ type Server struct {
 	// Error says why the status query to this member failed. If Answers is also set, the member
 	// responds on existing connections but accepts no new ones.
 	Error   string `json:"error,omitempty"`
-	Release string `json:"release,omitempty"`
+	Release string `json:"release,omitempty"` // the release that it runs
 	// Behind is the number of log entries by which the server trails the most up-to-date one.
-	Behind uint64 `json:"behind"`
-	// Report is nil if the server sent none.
-	Report *Report `json:"report,omitempty"`
+	Behind uint64  `json:"behind"`
+	Report *Report `json:"report,omitempty"` // the server's own view, if it sent one
 }
 
 // Report is a server's description of its own state.
 type Report struct {
-	Ready       bool      `json:"ready"`
-	Leader      uint64    `json:"leader"` // 0 if no leader is known
-	Applied     uint64    `json:"applied_index"`
-	FreeDisk    uint64    `json:"free_disk_bytes"`
-	Sessions    int       `json:"sessions"` // sessions attached to this server
-	Connections int       `json:"connections"`
-	Problems    []Problem `json:"problems,omitempty"`
-	Timing      *Timing   `json:"timing,omitempty"`
+	Ready       bool      `json:"ready"`              // true if the server serves clients
+	Leader      uint64    `json:"leader"`             // the leader's ID; 0 if no leader is known
+	Applied     uint64    `json:"applied_index"`      // the index of the last applied log entry
+	FreeDisk    uint64    `json:"free_disk_bytes"`    // the free space for the data directory
+	Sessions    int       `json:"sessions"`           // sessions attached to this server
+	Connections int       `json:"connections"`        // open client connections
+	Problems    []Problem `json:"problems,omitempty"` // the server's problems
+	Timing      *Timing   `json:"timing,omitempty"`   // its disk and network measurements
 	// EtcdURL is the URL of the server's etcd port. Its host is empty if the port listens on all
 	// addresses.
 	EtcdURL string `json:"etcd_url,omitempty"`
 
-	// ClientBytes is the memory used by the server's connections, watches and streams. SpareBytes
-	// is the additional memory available to sessions that fail over to the server. It is nil if
-	// there is no memory limit.
-	ClientBytes int64  `json:"client_bytes,omitempty"`
-	SpareBytes  *int64 `json:"spare_bytes,omitempty"`
+	// ClientBytes is the memory used by the server's connections, watches and streams.
+	ClientBytes int64 `json:"client_bytes,omitempty"`
+	// SpareBytes is the additional memory available to sessions that fail over to the server; set
+	// only if there is a memory limit.
+	SpareBytes *int64 `json:"spare_bytes,omitempty"`
 
-	// DataBytes estimates the memory used by nodes. MemoryLimit is 0 if there is no limit.
-	DataBytes   int64  `json:"data_memory_bytes,omitempty"`
-	MemoryLimit uint64 `json:"memory_limit_bytes,omitempty"`
+	DataBytes   int64  `json:"data_memory_bytes,omitempty"`  // an estimate of the memory used by nodes
+	MemoryLimit uint64 `json:"memory_limit_bytes,omitempty"` // the memory limit, if there is one
 
 	// Notices are problems that affect only some users, such as a full quota, and not the cluster
 	// as a whole. They are separate from Problems, because scripts treat any

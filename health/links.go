@@ -11,9 +11,9 @@ import (
 
 // A BrokenLink says that server From gets no response from server To, although both are running.
 type BrokenLink struct {
-	From  uint64    `json:"from"`
-	To    uint64    `json:"to"`
-	Since time.Time `json:"since"`
+	From  uint64    `json:"from"`  // the ID of the server that gets no response
+	To    uint64    `json:"to"`    // the ID of the server that does not respond
+	Since time.Time `json:"since"` // when the link broke
 }
 
 func (l BrokenLink) touches(server uint64) bool { return l.From == server || l.To == server }

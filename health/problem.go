@@ -83,11 +83,11 @@ func (c Code) Critical() bool {
 
 // Problem is something that is wrong with a server.
 type Problem struct {
-	Code   Code      `json:"code"`
+	Code   Code      `json:"code"`   // the problem code
 	Server uint64    `json:"server"` // ID of the affected server
-	Since  time.Time `json:"since"`
-	What   string    `json:"what"` // one sentence without a full stop
-	Do     string    `json:"do"`   // the suggested remedy
+	Since  time.Time `json:"since"`  // when the problem began
+	What   string    `json:"what"`   // the symptom, in one sentence without a full stop
+	Do     string    `json:"do"`     // the suggested remedy
 }
 
 // String formats the problem on one line, including its duration as of now.

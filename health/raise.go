@@ -17,10 +17,10 @@ const (
 
 // Raise describes the automatic raise of the feature level.
 type Raise struct {
-	To        uint64     `json:"to"`
-	State     RaiseState `json:"state"`
-	InSeconds int64      `json:"in_seconds,omitempty"`
-	Reason    string     `json:"reason,omitempty"`
+	To        uint64     `json:"to"`                   // the level to raise to
+	State     RaiseState `json:"state"`                // pending, waiting or held
+	InSeconds int64      `json:"in_seconds,omitempty"` // the time until a pending raise
+	Reason    string     `json:"reason,omitempty"`     // why the raise is waiting
 }
 
 // Due reports whether the level should rise now.

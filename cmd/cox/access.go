@@ -31,7 +31,7 @@ runs. It never opens the cluster or changes the user who runs it.
 }
 
 type accessRecord struct {
-	LoginRequired bool `json:"login_required"`
+	LoginRequired bool `json:"login_required"` // true if the cluster now requires logins
 }
 
 func (r *accessRecord) PrintText(o *render.Output) {

@@ -157,11 +157,11 @@ func (c *call) commitAccessCopy(cl *client.Client, p *accessCopy) (done int, err
 
 // accessCopy holds the changes that "cox access copy" plans, and is also printed as its result.
 type accessCopy struct {
-	Created   int      `json:"created"`
-	Set       int      `json:"set"`
-	Deleted   int      `json:"deleted"`
-	Unchanged int      `json:"unchanged"`
-	Kept      []string `json:"kept"` // the records that still differ from the source
+	Created   int      `json:"created"`   // the number of records created
+	Set       int      `json:"set"`       // the number of records overwritten
+	Deleted   int      `json:"deleted"`   // the number of records deleted
+	Unchanged int      `json:"unchanged"` // the number of records that already matched
+	Kept      []string `json:"kept"`      // the paths of the records that still differ from the source
 
 	deletes  bool   // whether to delete records that the source lacks
 	spared   string // path of a record that must be neither changed nor deleted

@@ -16,7 +16,7 @@ import (
 const dnsRoleLevel = 16
 
 type publishedRecord struct {
-	Published []string `json:"published"` // path patterns
+	Published []string `json:"published"` // the path patterns that DNS serves
 }
 
 func (r *publishedRecord) PrintText(o *render.Output) {

@@ -22,11 +22,11 @@ denied and 2 on error.
 }
 
 type permissionRecord struct {
-	User    string `json:"user,omitempty"` // absent when callers check themselves
-	Path    string `json:"path"`
-	Verb    string `json:"verb"`
-	Allowed bool   `json:"allowed"`
-	Why     string `json:"why"`
+	User    string `json:"user,omitempty"` // the user that was checked; absent if you check yourself
+	Path    string `json:"path"`           // the node's path
+	Verb    string `json:"verb"`           // the permission, such as `read`
+	Allowed bool   `json:"allowed"`        // true if the user has the permission
+	Why     string `json:"why"`            // the reason
 }
 
 func (r *permissionRecord) PrintText(o *render.Output) {

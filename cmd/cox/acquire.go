@@ -197,9 +197,9 @@ func (s *shell) addLease(h *recipes.Hold) {
 
 // heldRecord is printed once the resource is acquired, if there is no program to run.
 type heldRecord struct {
-	Path  string `json:"path"`
-	Node  string `json:"node"`
-	Fence uint64 `json:"fence"`
+	Path  string `json:"path"`            // the path of the lock, semaphore or election
+	Node  string `json:"node"`            // the path of the holder's node
+	Fence uint64 `json:"fence"`           // the fencing token
 	Value string `json:"value,omitempty"` // the leader's value, in an election
 
 	done string

@@ -46,8 +46,8 @@ the same path. Outside the shell and scripts, use watch.
 var watchModes = []string{"PERSISTENT", "PERSISTENT_RECURSIVE"}
 
 type addedWatchRecord struct {
-	Path string `json:"path"`
-	Mode string `json:"mode"`
+	Path string `json:"path"` // the node's path
+	Mode string `json:"mode"` // `PERSISTENT` or `PERSISTENT_RECURSIVE`
 }
 
 func (*addedWatchRecord) PrintText(*render.Output) {} // zkCli prints nothing

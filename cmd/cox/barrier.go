@@ -31,8 +31,8 @@ reject nodes with data or children. A relative NAME is resolved under /barriers.
 }
 
 type barrierRecord struct {
-	Path   string `json:"path"`
-	Raised bool   `json:"raised"`
+	Path   string `json:"path"`   // the barrier's path
+	Raised bool   `json:"raised"` // true after `raise`, false after `lift` or `wait`
 
 	action string
 }

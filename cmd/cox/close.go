@@ -19,7 +19,7 @@ fail until you run connect.
 }
 
 type closedRecord struct {
-	Closed bool `json:"closed"`
+	Closed bool `json:"closed"` // always true
 }
 
 func (*closedRecord) PrintText(*render.Output) {}

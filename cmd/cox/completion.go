@@ -22,7 +22,7 @@ command line or in COXSWAIN_SERVERS.
 }
 
 type completionRecord struct {
-	Completion string `json:"completion"`
+	Completion string `json:"completion"` // the completion script
 }
 
 func (r *completionRecord) PrintText(o *render.Output) { o.PrintBytes([]byte(r.Completion)) }

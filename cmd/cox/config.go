@@ -69,8 +69,8 @@ func (r *configRecord) PrintText(o *render.Output) {
 }
 
 type configHistoryRecord struct {
-	Path     string          `json:"path"`
-	Versions []*configRecord `json:"versions"`
+	Path     string          `json:"path"`     // the configuration's path
+	Versions []*configRecord `json:"versions"` // the retained versions
 
 	users bool
 }

@@ -27,10 +27,10 @@ must fit in one transaction.
 }
 
 type transferRecord struct {
-	From  string           `json:"from"`
-	To    string           `json:"to"`
-	Nodes int64            `json:"nodes"`
-	Stat  *render.StatJSON `json:"stat"`
+	From  string           `json:"from"`  // the source path
+	To    string           `json:"to"`    // the destination path
+	Nodes int64            `json:"nodes"` // the number of nodes copied or moved
+	Stat  *render.StatJSON `json:"stat"`  // the destination's metadata
 
 	done string
 }

@@ -38,9 +38,9 @@ a bare number means milliseconds, as in zkCli. You cannot combine -c with -e or 
 }
 
 type createdRecord struct {
-	Path    string           `json:"path"`
-	Stat    *render.StatJSON `json:"stat"`
-	Existed bool             `json:"existed,omitempty"` // set if --if-absent found an existing node
+	Path    string           `json:"path"`              // the node's path
+	Stat    *render.StatJSON `json:"stat"`              // the node's metadata
+	Existed bool             `json:"existed,omitempty"` // true if `--if-absent` found the node
 }
 
 func (r *createdRecord) PrintText(o *render.Output) {

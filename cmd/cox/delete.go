@@ -22,7 +22,7 @@ func deleteVerb() *verb {
 }
 
 type deletedRecord struct {
-	Path string `json:"path"`
+	Path string `json:"path"` // the path that was deleted
 }
 
 func (r *deletedRecord) PrintText(o *render.Output) {

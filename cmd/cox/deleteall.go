@@ -34,9 +34,9 @@ each batch. --atomic, -v and --if-… disable batching. The root cannot be delet
 }
 
 type deletedAllRecord struct {
-	Path    string `json:"path"`
-	Deleted int64  `json:"deleted"`
-	Atomic  bool   `json:"atomic"`
+	Path    string `json:"path"`    // the root of the subtree
+	Deleted int64  `json:"deleted"` // the number of nodes deleted
+	Atomic  bool   `json:"atomic"`  // true if one transaction deleted them all
 }
 
 func (r *deletedAllRecord) PrintText(o *render.Output) {

@@ -50,8 +50,8 @@
 //
 // # JSON
 //
-// docs/shell-json.md lists what each command prints with --json. Fields are never renamed or
-// removed, but new ones may be added.
+// docs/shell-json.md lists what each command prints with --json. TestJSONReference generates it from
+// the comments of the JSON fields. Fields are never renamed or removed, but new ones may be added.
 //
 // # Concurrency
 //

@@ -33,10 +33,10 @@ come from one consistent snapshot, and the last line is the total. PATH defaults
 
 // usage is the node count and size of a subtree, as du prints it.
 type usage struct {
-	Path   string `json:"path"`
-	Nodes  int64  `json:"nodes"`
-	Bytes  int64  `json:"bytes"`
-	Memory int64  `json:"memory_bytes,omitempty"`
+	Path   string `json:"path"`                   // the root of the subtree
+	Nodes  int64  `json:"nodes"`                  // the number of nodes
+	Bytes  int64  `json:"bytes"`                  // the total size of their data
+	Memory int64  `json:"memory_bytes,omitempty"` // their memory use; only with `--memory`
 }
 
 func (u *usage) add(e client.Entry, withMemory bool) {

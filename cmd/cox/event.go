@@ -12,8 +12,8 @@ const eventTime = "2006-01-02T15:04:05.000Z"
 
 // eventRecord is the printed form of a watch event, or of the end of a watch.
 type eventRecord struct {
-	Event  eventFields `json:"event"`
-	Reason string      `json:"reason,omitempty"` // why the watch ended
+	Event  eventFields `json:"event"`            // the change
+	Reason string      `json:"reason,omitempty"` // why the watch ended; only for the type `Ended`
 
 	// bare omits the "WATCHER::" prefix. The watch command sets it, since it prints only events.
 	bare   bool
@@ -24,14 +24,17 @@ type eventRecord struct {
 }
 
 type eventFields struct {
-	Type   string `json:"type"`
-	Path   string `json:"path,omitempty"`
-	Zxid   string `json:"zxid,omitempty"`
-	From   string `json:"from,omitempty"`    // set only for a Gap
-	TimeMS int64  `json:"time_ms,omitempty"` // set with --times if the event has a stat
-	*render.DataJSON
-	Stat   *render.StatJSON `json:"stat,omitempty"`
-	Before *render.DataJSON `json:"before,omitempty"` // the data before the change
+	// Type is `Created`, `Deleted`, `DataChanged`, `ChildrenChanged`, `Gap` or `Ended`.
+	Type string `json:"type"`
+	Path string `json:"path,omitempty"` // the node's path; for `Ended`, only if `addWatch` set the watch
+	Zxid string `json:"zxid,omitempty"` // the transaction that made the change; absent for `Ended`
+	// From is set for a `Gap`: the events after `from`, up to and including `zxid`, were lost.
+	From string `json:"from,omitempty"`
+	// TimeMS is the node's modification time, with `--times`, if the event carries a stat.
+	TimeMS           int64            `json:"time_ms,omitempty"`
+	*render.DataJSON                  // with `--values`, if the event creates or sets a node
+	Stat             *render.StatJSON `json:"stat,omitempty"`   // the node's metadata, whenever `data` is set
+	Before           *render.DataJSON `json:"before,omitempty"` // the earlier data, with `--before`, if the node existed
 }
 
 // newEventRecord returns the record for e. If values is set, it includes any data in the event.

@@ -28,9 +28,9 @@ created.
 }
 
 type existsRecord struct {
-	Path   string           `json:"path"`
-	Exists bool             `json:"exists"`
-	Stat   *render.StatJSON `json:"stat,omitempty"`
+	Path   string           `json:"path"`           // the node's path
+	Exists bool             `json:"exists"`         // true if the node exists
+	Stat   *render.StatJSON `json:"stat,omitempty"` // the node's metadata, if it exists
 }
 
 func (r *existsRecord) PrintText(o *render.Output) { o.Printf("%v\n", r.Exists) }

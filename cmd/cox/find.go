@@ -46,8 +46,8 @@ type condition func(client.Entry) bool
 var nodeKinds = []client.Kind{client.KindPersistent, client.KindEphemeral, client.KindContainer, client.KindTTL}
 
 type foundNodeRecord struct {
-	Path string           `json:"path"`
-	Stat *render.StatJSON `json:"stat"`
+	Path string           `json:"path"` // the node's path
+	Stat *render.StatJSON `json:"stat"` // the node's metadata
 }
 
 func runFind(c *call) error {

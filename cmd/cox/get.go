@@ -45,9 +45,9 @@ find the transaction.
 }
 
 type gotRecord struct {
-	Path string `json:"path"`
+	Path string `json:"path"` // the node's path
 	render.DataJSON
-	Stat *render.StatJSON `json:"stat"`
+	Stat *render.StatJSON `json:"stat"` // the node's metadata
 
 	node    client.Node
 	options *parse.Command
@@ -134,9 +134,9 @@ func runGetRecursive(c *call) error {
 
 // valueRecord is the JSON output for one node of get -R or find --values.
 type valueRecord struct {
-	Path string `json:"path"`
+	Path string `json:"path"` // the node's path
 	render.DataJSON
-	Stat *render.StatJSON `json:"stat"`
+	Stat *render.StatJSON `json:"stat"` // the node's metadata
 }
 
 // printValue prints a node's path and data on one line, quoted as needed, or as a JSON object.

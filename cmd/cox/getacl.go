@@ -26,9 +26,9 @@ unrestricted in an open cluster. Use acl check to see effective permissions.
 }
 
 type aclRecord struct {
-	Path string           `json:"path"`
-	ACL  []string         `json:"acl"`
-	Stat *render.StatJSON `json:"stat"`
+	Path string           `json:"path"` // the node's path
+	ACL  []string         `json:"acl"`  // entries such as `user:alice:rw`; empty if the node has no ACL
+	Stat *render.StatJSON `json:"stat"` // the node's metadata
 
 	stat *client.Stat // printed after the ACL; nil without -s
 }

@@ -21,8 +21,8 @@ func getAllChildrenNumberVerb() *verb {
 }
 
 type descendantsRecord struct {
-	Path        string `json:"path"`
-	Descendants int64  `json:"descendants"`
+	Path        string `json:"path"`        // the node's path
+	Descendants int64  `json:"descendants"` // the number of nodes below it
 }
 
 func (r *descendantsRecord) PrintText(o *render.Output) { o.Printf("%d\n", r.Descendants) }

@@ -24,8 +24,8 @@ func getEphemeralsVerb() *verb {
 }
 
 type ephemeralsRecord struct {
-	Prefix     string   `json:"prefix"`
-	Ephemerals []string `json:"ephemerals"`
+	Prefix     string   `json:"prefix"`     // the path prefix that was searched
+	Ephemerals []string `json:"ephemerals"` // the paths of the session's ephemeral nodes
 }
 
 func (r *ephemeralsRecord) PrintText(o *render.Output) { o.PrintNames(r.Ephemerals) }

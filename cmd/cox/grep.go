@@ -41,17 +41,17 @@ PATTERN is a Go (RE2) regular expression and should be quoted.
 
 // matchRecord is grep's output for a node whose name or data matches.
 type matchRecord struct {
-	Path   string      `json:"path"`
-	Name   bool        `json:"name"`             // its name matches
-	Lines  []lineMatch `json:"lines,omitempty"`  // the matching lines of its data
-	Binary bool        `json:"binary,omitempty"` // its data matches but is not text
+	Path   string      `json:"path"`             // the node's path
+	Name   bool        `json:"name"`             // true if the node's name matches
+	Lines  []lineMatch `json:"lines,omitempty"`  // the matching lines of text data
+	Binary bool        `json:"binary,omitempty"` // true if the data matches but is not text
 
 	pathOnly bool
 }
 
 type lineMatch struct {
-	Number int    `json:"number"` // starts at 1
-	Text   string `json:"text"`
+	Number int    `json:"number"` // the line number, counted from 1
+	Text   string `json:"text"`   // the line
 }
 
 func (r *matchRecord) PrintText(o *render.Output) {

@@ -35,9 +35,9 @@ list prints the members. watch also prints changes until Ctrl-C. A relative NAME
 }
 
 type memberRecord struct {
-	Name    string `json:"name"`
-	Session string `json:"session"`
-	Joined  string `json:"joined"`
+	Name    string `json:"name"`    // the member's name
+	Session string `json:"session"` // the ID of its session
+	Joined  string `json:"joined"`  // the zxid at which it joined
 	render.DataJSON
 
 	of recipes.Member
@@ -48,8 +48,8 @@ func newMemberRecord(m recipes.Member) memberRecord {
 }
 
 type membersRecord struct {
-	Path    string         `json:"path"`
-	Members []memberRecord `json:"members"`
+	Path    string         `json:"path"`    // the group's path
+	Members []memberRecord `json:"members"` // the current members
 }
 
 func (r *membersRecord) PrintText(o *render.Output) {
@@ -62,8 +62,8 @@ func (r *membersRecord) PrintText(o *render.Output) {
 
 // memberChangeRecord is one event of "group watch". Event is Joined, Changed or Left.
 type memberChangeRecord struct {
-	Event  string       `json:"event"`
-	Member memberRecord `json:"member"`
+	Event  string       `json:"event"`  // `Joined`, `Changed` or `Left`
+	Member memberRecord `json:"member"` // the member that the event concerns
 }
 
 func (r *memberChangeRecord) PrintText(o *render.Output) {
@@ -140,9 +140,9 @@ func (c *call) joinGroup(path string) error {
 }
 
 type joinedRecord struct {
-	Path    string `json:"path"`
-	Member  string `json:"member"`
-	Session string `json:"session"`
+	Path    string `json:"path"`    // the group's path
+	Member  string `json:"member"`  // the member's name
+	Session string `json:"session"` // the ID of its session
 }
 
 func (r *joinedRecord) PrintText(o *render.Output) { o.Printf("Joined %s as %s\n", r.Path, r.Member) }

@@ -28,7 +28,7 @@ func helpVerb() *verb {
 }
 
 type helpRecord struct {
-	Help string `json:"help"`
+	Help string `json:"help"` // the help text
 }
 
 func (r *helpRecord) PrintText(o *render.Output) { o.PrintBytes([]byte(r.Help)) }

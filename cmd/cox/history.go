@@ -20,12 +20,12 @@ also recall commands from earlier runs. Lines that start with a space are not sa
 }
 
 type historyRecord struct {
-	Commands []historyEntry `json:"commands"`
+	Commands []historyEntry `json:"commands"` // the earlier commands
 }
 
 type historyEntry struct {
-	Number  int    `json:"number"`
-	Command string `json:"command"`
+	Number  int    `json:"number"`  // the number to pass to `redo`
+	Command string `json:"command"` // the command line
 }
 
 func (r *historyRecord) PrintText(o *render.Output) {

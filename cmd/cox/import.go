@@ -59,13 +59,13 @@ says so. New etcd keys take one transaction per revision, unless you pass --unor
 }
 
 type importRecord struct {
-	Path      string `json:"path"`
-	Created   int64  `json:"created"`
-	Set       int64  `json:"set"`
-	Deleted   int64  `json:"deleted"`
-	Unchanged int64  `json:"unchanged"`
-	Atomic    bool   `json:"atomic"`
-	DryRun    bool   `json:"dry_run,omitempty"`
+	Path      string `json:"path"`              // the root of the imported subtree
+	Created   int64  `json:"created"`           // the number of nodes created
+	Set       int64  `json:"set"`               // the number of nodes overwritten
+	Deleted   int64  `json:"deleted"`           // the number of nodes deleted
+	Unchanged int64  `json:"unchanged"`         // the number of nodes that already matched
+	Atomic    bool   `json:"atomic"`            // true if the import is one transaction
+	DryRun    bool   `json:"dry_run,omitempty"` // true with `--dry-run`
 }
 
 func (r *importRecord) PrintText(o *render.Output) {

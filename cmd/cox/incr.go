@@ -24,8 +24,8 @@ text. A missing node starts at 0 and is created along with its parents.
 }
 
 type sumRecord struct {
-	Path  string `json:"path"`
-	Value int64  `json:"value"`
+	Path  string `json:"path"`  // the node's path
+	Value int64  `json:"value"` // the new value
 }
 
 func (r *sumRecord) PrintText(o *render.Output) { o.Printf("%d\n", r.Value) }

@@ -21,8 +21,8 @@ they are fenced.
 }
 
 type killedRecord struct {
-	ID     string `json:"id"`
-	Killed bool   `json:"killed"`
+	ID     string `json:"id"`     // the session's ID
+	Killed bool   `json:"killed"` // always true
 }
 
 func (r *killedRecord) PrintText(o *render.Output) {

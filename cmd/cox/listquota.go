@@ -43,27 +43,27 @@ The row user-keys has the keys of the busiest user, who is throttled at that sha
 }
 
 type quotasRecord struct {
-	Path   string        `json:"path"` // "" for all quotas
-	Quotas []quotaRecord `json:"quotas"`
+	Path   string        `json:"path"`   // the path that you named, or empty
+	Quotas []quotaRecord `json:"quotas"` // the quotas, after any change
 }
 
 type quotaRecord struct {
-	Path  string      `json:"path"`
-	Nodes limitRecord `json:"nodes"`
-	Bytes limitRecord `json:"bytes"`
+	Path  string      `json:"path"`  // the root of the limited subtree
+	Nodes limitRecord `json:"nodes"` // the node count
+	Bytes limitRecord `json:"bytes"` // the data size
 
-	Metadata limitRecord `json:"metadata,omitzero"`
-	Sessions limitRecord `json:"sessions,omitzero"`
-	Outcomes limitRecord `json:"outcomes,omitzero"`
-	Keys     limitRecord `json:"keys,omitzero"`
-	UserKeys limitRecord `json:"user_keys,omitzero"`
+	Metadata limitRecord `json:"metadata,omitzero"`  // the allowance for long paths and ACLs
+	Sessions limitRecord `json:"sessions,omitzero"`  // the allowance for sessions and their unacknowledged results
+	Outcomes limitRecord `json:"outcomes,omitzero"`  // the allowance for the write outcomes of ended sessions
+	Keys     limitRecord `json:"keys,omitzero"`      // the allowance for idempotency keys
+	UserKeys limitRecord `json:"user_keys,omitzero"` // the allowance for one user's idempotency keys
 }
 
 // limitRecord is a quota limit and its usage. A limit of 0 means unlimited.
 type limitRecord struct {
-	Soft int64 `json:"soft"`
-	Hard int64 `json:"hard"`
-	Used int64 `json:"used"`
+	Soft int64 `json:"soft"` // the limit above which servers warn; 0 means unlimited
+	Hard int64 `json:"hard"` // the limit above which writes fail; 0 means unlimited
+	Used int64 `json:"used"` // the current usage
 }
 
 func (r *quotasRecord) PrintText(o *render.Output) {

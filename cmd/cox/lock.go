@@ -127,8 +127,8 @@ kill-session.
 }
 
 type unlockedRecord struct {
-	Path     string `json:"path"`
-	Released int    `json:"released"`
+	Path     string `json:"path"`     // the path of the lock, semaphore or election
+	Released int    `json:"released"` // the number of grants released
 }
 
 func (r *unlockedRecord) PrintText(o *render.Output) { o.Printf("Unlocked %s\n", r.Path) }

@@ -91,8 +91,8 @@ type listing struct {
 
 // entryRecord is the JSON form of one line of ls -l.
 type entryRecord struct {
-	Name string           `json:"name"`
-	Stat *render.StatJSON `json:"stat"` // nil if the user may not read the node
+	Name string           `json:"name"` // the child's name
+	Stat *render.StatJSON `json:"stat"` // its metadata; null if you may not read it
 }
 
 func (l *listing) run(cl *client.Client, options []client.ReadOption) error {

@@ -13,37 +13,43 @@ import (
 )
 
 type mirrorsRecord struct {
-	Mirrors []mirrorRecord `json:"mirrors"`
+	Mirrors []mirrorRecord `json:"mirrors"` // the mirrored subtrees
 }
 
 type mirrorRecord struct {
-	Path          string        `json:"path"`
-	State         standby.State `json:"state"`
-	SourceCluster string        `json:"source_cluster"`
-	SourcePath    string        `json:"source_path"`
-	SourceZxid    string        `json:"source_zxid"`
-	LagMS         *int64        `json:"lag_ms,omitempty"`
-	Resyncs       int64         `json:"resynchronizations"`
-	Problem       string        `json:"problem,omitempty"`
-	Fence         string        `json:"fence,omitempty"`
-	// CurrentAsOfMS is when the standby was last up to date before its promotion.
-	CurrentAsOfMS   int64              `json:"current_as_of_ms,omitempty"`
-	PromotionLagMS  *int64             `json:"promotion_lag_ms,omitempty"`
-	Lossless        bool               `json:"lossless,omitempty"` // the promotion lost no writes
-	Failover        bool               `json:"failover,omitempty"` // a mirror makes the source read-only
-	CopiesAccess    bool               `json:"copies_access,omitempty"`
-	Revoked         []string           `json:"revoked,omitempty"` // access revoked in the standby but not in the source
-	MovedTo         string             `json:"moved_to,omitempty"`
+	Path          string        `json:"path"`               // the mirrored subtree
+	State         standby.State `json:"state"`              // the mirror's state
+	SourceCluster string        `json:"source_cluster"`     // the source's cluster ID
+	SourcePath    string        `json:"source_path"`        // the source's subtree
+	SourceZxid    string        `json:"source_zxid"`        // the source transaction that the copy has reached
+	LagMS         *int64        `json:"lag_ms,omitempty"`   // the lag, if it is known; can be 0
+	Resyncs       int64         `json:"resynchronizations"` // the number of resynchronizations
+	Problem       string        `json:"problem,omitempty"`  // the mirror's current problem
+	Fence         string        `json:"fence,omitempty"`    // the promotion's fence, in hexadecimal
+	// CurrentAsOfMS is the time at which the copy was last known to be current; only after a
+	// promotion.
+	CurrentAsOfMS  int64  `json:"current_as_of_ms,omitempty"`
+	PromotionLagMS *int64 `json:"promotion_lag_ms,omitempty"` // the lag at the promotion; can be 0
+	Lossless       bool   `json:"lossless,omitempty"`         // true if the promotion lost no writes
+	// Failover is true if the promotion was recorded as a failover, so that a mirror makes the
+	// source read-only.
+	Failover     bool `json:"failover,omitempty"`
+	CopiesAccess bool `json:"copies_access,omitempty"` // true if the mirror also copies users and roles
+	// Revoked is the access that was revoked in the standby but not in the source.
+	Revoked []string `json:"revoked,omitempty"`
+	// MovedTo is the address of the cluster that takes over; only on a former source.
+	MovedTo string `json:"moved_to,omitempty"`
+	// DirectWrites is the number of client writes that the standby rejected.
 	DirectWrites    int64              `json:"direct_writes"`
-	LastDirectWrite *directWriteRecord `json:"last_direct_write,omitempty"`
+	LastDirectWrite *directWriteRecord `json:"last_direct_write,omitempty"` // the last of those writes
 
 	of wire.MirrorState
 }
 
 type directWriteRecord struct {
-	Path   string `json:"path"`
-	User   string `json:"user,omitempty"`
-	TimeMS int64  `json:"time_ms"`
+	Path   string `json:"path"`           // the path that the client tried to write
+	User   string `json:"user,omitempty"` // the client's user
+	TimeMS int64  `json:"time_ms"`        // the time of the attempt
 }
 
 func newMirrorsRecord(mirrors ...wire.MirrorState) *mirrorsRecord {

@@ -35,20 +35,21 @@ Separate operations with ";", pass each as a quoted argument, or enter one per l
 }
 
 type multiRecord struct {
-	Results []opRecord `json:"results"`
+	Results []opRecord `json:"results"` // one result per operation
 }
 
 type opRecord struct {
-	Op   string `json:"op"`
-	Path string `json:"path"`
-	// Stat is set for create, set, incr, cp and mv, and for get if the node exists.
+	Op   string `json:"op"`   // the operation's name
+	Path string `json:"path"` // the node's path; for `cp` and `mv`, the destination
+	// Stat is the node's metadata, for `create`, `set`, `incr`, `cp` and `mv`, and for `get` if the
+	// node exists.
 	Stat *render.StatJSON `json:"stat,omitempty"`
 
-	Existed          *bool  `json:"existed,omitempty"` // for create --if-absent and get
-	From             string `json:"from,omitempty"`    // for cp and mv
-	Nodes            *int64 `json:"nodes,omitempty"`   // for deleteall, cp and mv
-	Value            *int64 `json:"value,omitempty"`   // for incr
-	*render.DataJSON        // for get
+	Existed          *bool  `json:"existed,omitempty"` // true or false for `get` and `create --if-absent`
+	From             string `json:"from,omitempty"`    // the source of `cp` and `mv`
+	Nodes            *int64 `json:"nodes,omitempty"`   // the node count of `deleteall`, `cp` and `mv`
+	Value            *int64 `json:"value,omitempty"`   // the new value after `incr`
+	*render.DataJSON        // for `get`, if the node exists
 
 	result client.Result
 }

@@ -44,9 +44,9 @@ These require administrator rights. list shows the namespaces that you may read,
 }
 
 type namespaceChangeRecord struct {
-	Namespace string `json:"namespace"`
-	Path      string `json:"path"`
-	Deleted   bool   `json:"deleted,omitempty"`
+	Namespace string `json:"namespace"`         // the namespace's name
+	Path      string `json:"path"`              // its root
+	Deleted   bool   `json:"deleted,omitempty"` // true after `delete`
 
 	done string
 }
@@ -54,7 +54,7 @@ type namespaceChangeRecord struct {
 func (r *namespaceChangeRecord) PrintText(o *render.Output) { o.Printf("%s\n", r.done) }
 
 type namespacesRecord struct {
-	Namespaces []nodejson.Namespace `json:"namespaces"`
+	Namespaces []nodejson.Namespace `json:"namespaces"` // the namespaces
 }
 
 func (r *namespacesRecord) PrintText(o *render.Output) {

@@ -36,11 +36,11 @@ With cox -r, the first result is a stale read, so --count 1 works without a quor
 
 // termRecord describes a leader's term, or a period without a leader.
 type termRecord struct {
-	Term    uint64 `json:"term,omitempty"` // absent if there is no leader
-	Session string `json:"session,omitempty"`
-	Node    string `json:"node,omitempty"`
-	At      string `json:"at"`
-	Missed  bool   `json:"missed,omitempty"`
+	Term    uint64 `json:"term,omitempty"`    // the leader's term; absent if there is no leader
+	Session string `json:"session,omitempty"` // the ID of the leader's session
+	Node    string `json:"node,omitempty"`    // the path of the leader's node
+	At      string `json:"at"`                // the zxid of the reported state
+	Missed  bool   `json:"missed,omitempty"`  // true if leaders or values may have been skipped since the previous line
 	*render.DataJSON
 
 	of recipes.Term

@@ -19,7 +19,7 @@ func printwatchesVerb() *verb {
 }
 
 type printwatchesRecord struct {
-	Printwatches string `json:"printwatches"`
+	Printwatches string `json:"printwatches"` // `on` or `off`
 }
 
 func (r *printwatchesRecord) PrintText(o *render.Output) {

@@ -31,9 +31,9 @@ standard input. If the data starts with -, quote it or put -- before it.
 
 // writtenRecord is the output of put and touch.
 type writtenRecord struct {
-	Path    string           `json:"path"`
-	Created bool             `json:"created"`
-	Stat    *render.StatJSON `json:"stat"`
+	Path    string           `json:"path"`    // the node's path
+	Created bool             `json:"created"` // false if the node existed
+	Stat    *render.StatJSON `json:"stat"`    // the node's metadata
 
 	stat *client.Stat // printed instead of the message; nil without -s
 }

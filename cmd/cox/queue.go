@@ -171,8 +171,8 @@ func (c *call) withQueue(path string, use func(*recipes.Queue, context.Context) 
 }
 
 type queueLengthRecord struct {
-	Path   string `json:"path"`
-	Length int64  `json:"length"`
+	Path   string `json:"path"`   // the queue's path
+	Length int64  `json:"length"` // the number of jobs that have not failed
 }
 
 func (r *queueLengthRecord) PrintText(o *render.Output) { o.Printf("%d\n", r.Length) }
@@ -188,8 +188,8 @@ func (c *call) queueLength(path string) error {
 }
 
 type queuedRecord struct {
-	Path    string `json:"path"`
-	Existed bool   `json:"existed,omitempty"`
+	Path    string `json:"path"`              // the job's ID; with `existed`, that of the earlier job
+	Existed bool   `json:"existed,omitempty"` // true if an earlier job had the same key
 }
 
 func (r *queuedRecord) PrintText(o *render.Output) {

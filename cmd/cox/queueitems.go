@@ -24,24 +24,24 @@ const (
 )
 
 type listedItemRecord struct {
-	ID       string            `json:"id"`
-	Path     string            `json:"path"`
-	State    recipes.ItemState `json:"state"`
-	Priority int               `json:"priority"`
-	Attempts int64             `json:"attempts"`
-	AddedMS  int64             `json:"added_ms"`
-	DueMS    int64             `json:"due_ms,omitempty"`
+	ID       string            `json:"id"`               // the job's ID
+	Path     string            `json:"path"`             // the path of its node
+	State    recipes.ItemState `json:"state"`            // `ready`, `claimed`, `delayed`, `failed` or `blocked`
+	Priority int               `json:"priority"`         // from 0 (taken first) to 999
+	Attempts int64             `json:"attempts"`         // the number of deliveries so far
+	AddedMS  int64             `json:"added_ms"`         // the time at which it was added or retried
+	DueMS    int64             `json:"due_ms,omitempty"` // the time at which a delayed job becomes ready
 	render.DataJSON
-	Origin string          `json:"origin"`
-	Errors []failureRecord `json:"errors,omitempty"`
+	Origin string          `json:"origin"`           // the queue to which it was added
+	Errors []failureRecord `json:"errors,omitempty"` // the errors of earlier attempts
 
 	data []byte
 }
 
 type failureRecord struct {
-	Attempt int64  `json:"attempt"`
-	TimeMS  int64  `json:"time_ms"`
-	Error   string `json:"error"`
+	Attempt int64  `json:"attempt"` // the attempt, counted from 1
+	TimeMS  int64  `json:"time_ms"` // the time at which it failed
+	Error   string `json:"error"`   // the error text
 }
 
 // queueItems returns a snapshot of a queue's items, sorted by priority and age. If some items are

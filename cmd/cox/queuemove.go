@@ -13,15 +13,15 @@ import (
 )
 
 type movedRecord struct {
-	ID    string `json:"id"`
-	NewID string `json:"new_id"` // equal to ID
-	To    string `json:"to"`
+	ID    string `json:"id"`     // the job's ID
+	NewID string `json:"new_id"` // the same as `id`
+	To    string `json:"to"`     // the queue that received the job
 }
 
 func (r *movedRecord) PrintText(o *render.Output) { o.Printf("Moved %s to %s\n", r.ID, r.To) }
 
 type requeuedRecord struct {
-	ID string `json:"id"`
+	ID string `json:"id"` // the job's ID
 }
 
 func (r *requeuedRecord) PrintText(o *render.Output) { o.Printf("Requeued %s\n", r.ID) }

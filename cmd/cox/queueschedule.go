@@ -11,17 +11,17 @@ import (
 )
 
 type scheduleRecord struct {
-	Name      string `json:"name"`
-	Cron      string `json:"cron"`
-	Zone      string `json:"zone"`
-	Priority  int    `json:"priority"`
-	RunMissed bool   `json:"run_missed"`
-	NextMS    int64  `json:"next_ms"`
-	Overdue   bool   `json:"overdue"`
+	Name      string `json:"name"`       // the schedule's name
+	Cron      string `json:"cron"`       // its cron expression
+	Zone      string `json:"zone"`       // its time zone
+	Priority  int    `json:"priority"`   // the priority of its jobs
+	RunMissed bool   `json:"run_missed"` // true if every missed time gets a job, not only the latest
+	NextMS    int64  `json:"next_ms"`    // the time of the next run
+	Overdue   bool   `json:"overdue"`    // true if that run is overdue
 }
 
 type schedulesRecord struct {
-	Schedules []scheduleRecord `json:"schedules"`
+	Schedules []scheduleRecord `json:"schedules"` // the schedules
 }
 
 func (r *schedulesRecord) PrintText(o *render.Output) {

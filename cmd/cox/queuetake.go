@@ -15,10 +15,10 @@ import (
 )
 
 type itemRecord struct {
-	Path    string `json:"path"`
-	Attempt int64  `json:"attempt"`
+	Path    string `json:"path"`    // the path of the job's node
+	Attempt int64  `json:"attempt"` // this delivery, counted from 1
 	render.DataJSON
-	ID string `json:"id"`
+	ID string `json:"id"` // the job's ID
 
 	data []byte
 }

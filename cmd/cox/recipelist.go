@@ -32,16 +32,16 @@ func (c *call) recipePath(root string) (string, error) {
 }
 
 type queueListRecord struct {
-	Queues []queueSummary `json:"queues"`
+	Queues []queueSummary `json:"queues"` // the queues in use
 }
 
 type queueSummary struct {
-	Name    string `json:"name"`
-	Path    string `json:"path"`
-	Length  int64  `json:"length"`
-	Waiting int64  `json:"waiting"`
-	Failed  int64  `json:"failed"`
-	Paused  bool   `json:"paused,omitempty"`
+	Name    string `json:"name"`             // the queue's name
+	Path    string `json:"path"`             // its path
+	Length  int64  `json:"length"`           // the number of jobs that have not failed
+	Waiting int64  `json:"waiting"`          // the number of waiting consumers
+	Failed  int64  `json:"failed"`           // the number of failed jobs
+	Paused  bool   `json:"paused,omitempty"` // true if the queue is paused
 }
 
 func (r *queueListRecord) PrintText(o *render.Output) {
@@ -95,13 +95,13 @@ func (c *call) queueList(folder string) error {
 }
 
 type configListRecord struct {
-	Configs []configSummary `json:"configs"`
+	Configs []configSummary `json:"configs"` // the configurations
 }
 
 type configSummary struct {
-	Name   string `json:"name"`
-	Path   string `json:"path"`
-	TimeMS int64  `json:"time_ms"`
+	Name   string `json:"name"`    // the configuration's name
+	Path   string `json:"path"`    // its path
+	TimeMS int64  `json:"time_ms"` // the time of its last change
 }
 
 func (r *configListRecord) PrintText(o *render.Output) {

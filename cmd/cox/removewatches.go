@@ -32,8 +32,8 @@ func removewatchesVerb() *verb {
 }
 
 type removedWatchesRecord struct {
-	Path    string `json:"path"`
-	Removed int    `json:"removed"`
+	Path    string `json:"path"`    // the node's path
+	Removed int    `json:"removed"` // the number of watches removed
 }
 
 func (*removedWatchesRecord) PrintText(*render.Output) {}

@@ -36,8 +36,8 @@ changed. A path in the server address applies too; list prints paths outside it 
 }
 
 type roleRecord struct {
-	Role   string   `json:"role"`
-	Grants []string `json:"grants"`
+	Role   string   `json:"role"`   // the role's name
+	Grants []string `json:"grants"` // its grants, each with permissions and a path pattern
 }
 
 func newRoleRecord(name string, grants []access.Grant) *roleRecord {
@@ -51,7 +51,7 @@ func newRoleRecord(name string, grants []access.Grant) *roleRecord {
 func (r *roleRecord) PrintText(o *render.Output) { o.Printf("Set role %s\n", r.Role) }
 
 type rolesRecord struct {
-	Roles []*roleRecord `json:"roles"`
+	Roles []*roleRecord `json:"roles"` // the roles
 }
 
 func (r *rolesRecord) PrintText(o *render.Output) {
@@ -71,9 +71,9 @@ func (r *rolesRecord) PrintText(o *render.Output) {
 
 // deletedAccountRecord is the output of "user delete" and "role delete".
 type deletedAccountRecord struct {
-	User    string `json:"user,omitempty"`
-	Role    string `json:"role,omitempty"`
-	Deleted bool   `json:"deleted"`
+	User    string `json:"user,omitempty"` // the name, after `user delete`
+	Role    string `json:"role,omitempty"` // the name, after `role delete`
+	Deleted bool   `json:"deleted"`        // always true
 }
 
 func (r *deletedAccountRecord) PrintText(o *render.Output) {

@@ -14,8 +14,8 @@ const extensionAdvice = "outside namespaces a rotation keeps the token's expiry;
 	"an administrator can issue another with cox user token USER --name NEW"
 
 type rotatedRecord struct {
-	Token string `json:"token"`
-	EndMS int64  `json:"end_ms"`
+	Token string `json:"token"`  // the new secret
+	EndMS int64  `json:"end_ms"` // its expiry time
 }
 
 func (r *rotatedRecord) PrintText(o *render.Output) { o.Printf("%s\n", r.Token) }

@@ -74,8 +74,8 @@ func runSemaphore(c *call) error {
 }
 
 type permitsRecord struct {
-	Path    string `json:"path"`
-	Permits int    `json:"permits"`
+	Path    string `json:"path"`    // the semaphore's path
+	Permits int    `json:"permits"` // its total number of permits
 }
 
 func (r *permitsRecord) PrintText(o *render.Output) {

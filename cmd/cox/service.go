@@ -56,13 +56,13 @@ until Ctrl-C. Services are stored under /services.
 const servicesPath = layout.ServicesRoot
 
 type instanceRecord struct {
-	ID       string            `json:"id"`
-	Address  string            `json:"address"`
-	Health   string            `json:"health"`
-	Note     string            `json:"note,omitempty"`
-	Tags     []string          `json:"tags,omitempty"`
-	Metadata map[string]string `json:"metadata,omitempty"`
-	Session  string            `json:"session,omitempty"`
+	ID       string            `json:"id"`                 // the instance's ID
+	Address  string            `json:"address"`            // its address
+	Health   string            `json:"health"`             // `passing` or `critical`
+	Note     string            `json:"note,omitempty"`     // why it is critical
+	Tags     []string          `json:"tags,omitempty"`     // its tags
+	Metadata map[string]string `json:"metadata,omitempty"` // its metadata
+	Session  string            `json:"session,omitempty"`  // the ID of its session; absent if it is persistent
 }
 
 func newInstanceRecord(i recipes.ServiceInstance) instanceRecord {
@@ -74,7 +74,7 @@ func newInstanceRecord(i recipes.ServiceInstance) instanceRecord {
 }
 
 type servicesRecord struct {
-	Services []string `json:"services"`
+	Services []string `json:"services"` // the names of the services
 }
 
 func (r *servicesRecord) PrintText(o *render.Output) {
@@ -84,8 +84,8 @@ func (r *servicesRecord) PrintText(o *render.Output) {
 }
 
 type instancesRecord struct {
-	Service   string           `json:"service"`
-	Instances []instanceRecord `json:"instances"`
+	Service   string           `json:"service"`   // the service's name
+	Instances []instanceRecord `json:"instances"` // its instances
 }
 
 func (r *instancesRecord) PrintText(o *render.Output) {
@@ -98,8 +98,8 @@ func (r *instancesRecord) PrintText(o *render.Output) {
 
 // instanceChangeRecord is one event of "service watch". Event is passing, critical or gone.
 type instanceChangeRecord struct {
-	Event    string         `json:"event"`
-	Instance instanceRecord `json:"instance"`
+	Event    string         `json:"event"`    // `passing`, `critical` or `gone`
+	Instance instanceRecord `json:"instance"` // the instance that the event concerns
 }
 
 func (r *instanceChangeRecord) PrintText(o *render.Output) {
@@ -111,9 +111,9 @@ func (r *instanceChangeRecord) PrintText(o *render.Output) {
 }
 
 type registeredRecord struct {
-	Service string `json:"service"`
-	ID      string `json:"id"`
-	Address string `json:"address"`
+	Service string `json:"service"` // the service's name
+	ID      string `json:"id"`      // the instance's ID
+	Address string `json:"address"` // its address
 }
 
 func (r *registeredRecord) PrintText(o *render.Output) {

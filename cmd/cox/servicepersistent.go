@@ -6,9 +6,9 @@ import (
 )
 
 type deregisteredRecord struct {
-	Service string `json:"service"`
-	ID      string `json:"id"`
-	Deleted bool   `json:"deleted"`
+	Service string `json:"service"` // the service's name
+	ID      string `json:"id"`      // the instance's ID
+	Deleted bool   `json:"deleted"` // always true
 }
 
 func (r *deregisteredRecord) PrintText(o *render.Output) {

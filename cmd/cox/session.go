@@ -45,14 +45,14 @@ the file: anyone who can read it can use the session.
 }
 
 type sessionRecord struct {
-	ID         string `json:"id"`
-	TimeoutMS  int64  `json:"timeout_ms"`
-	Server     string `json:"server"`
-	ServerID   uint64 `json:"server_id"`
-	State      string `json:"state"`
-	ValidForMS int64  `json:"valid_for_ms"`
-	Name       string `json:"name"`
-	Zxid       string `json:"zxid"`
+	ID         string `json:"id"`           // the session's ID
+	TimeoutMS  int64  `json:"timeout_ms"`   // its timeout
+	Server     string `json:"server"`       // the address of its server
+	ServerID   uint64 `json:"server_id"`    // the ID of that server
+	State      string `json:"state"`        // the connection's state, such as `connected`
+	ValidForMS int64  `json:"valid_for_ms"` // how long the session is certain to live without another response
+	Name       string `json:"name"`         // the client's name
+	Zxid       string `json:"zxid"`         // the latest transaction that the client has seen
 
 	created bool // print only the ID, for scripts
 }

@@ -71,12 +71,14 @@ func (l listedClient) watchColumns() []string {
 	return []string{strconv.Itoa(l.usage.Watches), binaryBytes(uint64(l.usage.Bytes))}
 }
 
+type watchingSessionRecord struct {
+	*nodejson.Session
+	Watches *int `json:"watches"`     // the number of watches; null if unknown
+	Bytes   *int `json:"watch_bytes"` // the memory that they use; null if unknown
+}
+
 func (l listedClient) withWatchesJSON() any {
-	j := struct {
-		*nodejson.Session
-		Watches *int `json:"watches"`
-		Bytes   *int `json:"watch_bytes"`
-	}{Session: nodejson.NewSession(l.SessionEntry)}
+	j := watchingSessionRecord{Session: nodejson.NewSession(l.SessionEntry)}
 	if l.ID == 0 {
 		j.ID = ""
 	}

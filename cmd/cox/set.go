@@ -29,8 +29,8 @@ quote it or put -- before it.
 }
 
 type setRecord struct {
-	Path string           `json:"path"`
-	Stat *render.StatJSON `json:"stat"`
+	Path string           `json:"path"` // the node's path
+	Stat *render.StatJSON `json:"stat"` // the node's metadata
 
 	stat *client.Stat // printed instead of the message; nil without -s
 }

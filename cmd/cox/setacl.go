@@ -42,7 +42,7 @@ ACL). ACLs are not inherited; pass one to create to protect a new node.
 
 type setACLRecord struct {
 	aclRecord
-	Nodes int `json:"nodes,omitempty"` // with -R, the number of nodes changed
+	Nodes int `json:"nodes,omitempty"` // the number of nodes changed; only with `-R`
 }
 
 func (r *setACLRecord) PrintText(o *render.Output) {

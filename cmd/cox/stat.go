@@ -28,8 +28,8 @@ applies only while it has no children.
 }
 
 type foundRecord struct {
-	Path string           `json:"path"`
-	Stat *render.StatJSON `json:"stat"`
+	Path string           `json:"path"` // the node's path
+	Stat *render.StatJSON `json:"stat"` // the node's metadata
 
 	stat client.Stat
 }

@@ -19,7 +19,7 @@ func syncVerb() *verb {
 }
 
 type syncRecord struct {
-	Synced bool `json:"synced"`
+	Synced bool `json:"synced"` // always true
 }
 
 func (*syncRecord) PrintText(o *render.Output) { o.Printf("Sync is OK\n") }

@@ -28,14 +28,14 @@ func treeVerb() *verb {
 
 // treeNode is the JSON form of a node and its descendants.
 type treeNode struct {
-	Name     string      `json:"name"`
-	Kind     string      `json:"kind"`
-	Children []*treeNode `json:"children,omitempty"`
+	Name     string      `json:"name"`               // the node's name
+	Kind     string      `json:"kind"`               // its kind, as in a stat
+	Children []*treeNode `json:"children,omitempty"` // its children
 }
 
 type treeRecord struct {
-	Path string    `json:"path"`
-	Tree *treeNode `json:"tree"`
+	Path string    `json:"path"` // the root of the subtree
+	Tree *treeNode `json:"tree"` // that node with its descendants
 }
 
 func (*treeRecord) PrintText(*render.Output) {} // runTree has already printed the text

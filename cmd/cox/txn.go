@@ -36,10 +36,10 @@ there is no "else".
 }
 
 type txnRecord struct {
-	Held    bool       `json:"held"`
-	Failed  int        `json:"failed,omitempty"` // the first failed condition, counting from 1
-	Results []opRecord `json:"results"`
-	Zxid    string     `json:"zxid"`
+	Held    bool       `json:"held"`             // true if all conditions were true
+	Failed  int        `json:"failed,omitempty"` // the first false condition, counted from 1
+	Results []opRecord `json:"results"`          // one result per operation
+	Zxid    string     `json:"zxid"`             // the transaction that the results reflect
 
 	condition string // text of the failed condition
 }

@@ -55,17 +55,17 @@ It extends the token only if you are a member of a namespace, and reports the ex
 }
 
 type userRecord struct {
-	User     string        `json:"user"`
-	Roles    []string      `json:"roles"`
-	Password bool          `json:"password"` // whether the user has a password
-	Tokens   []tokenRecord `json:"tokens"`
+	User     string        `json:"user"`     // the user's name
+	Roles    []string      `json:"roles"`    // the user's roles
+	Password bool          `json:"password"` // true if the user has a password
+	Tokens   []tokenRecord `json:"tokens"`   // the user's tokens
 
 	done string
 }
 
 type tokenRecord struct {
-	Name  string `json:"name"`
-	EndMS int64  `json:"end_ms"`
+	Name  string `json:"name"`   // the token's name
+	EndMS int64  `json:"end_ms"` // its expiry time
 }
 
 func newUserRecord(u access.UserRecord, done string) *userRecord {
@@ -79,7 +79,7 @@ func newUserRecord(u access.UserRecord, done string) *userRecord {
 func (r *userRecord) PrintText(o *render.Output) { o.Printf("%s\n", r.done) }
 
 type usersRecord struct {
-	Users []*userRecord `json:"users"`
+	Users []*userRecord `json:"users"` // the users
 }
 
 func (r *usersRecord) PrintText(o *render.Output) {
@@ -98,9 +98,9 @@ func (r *usersRecord) PrintText(o *render.Output) {
 }
 
 type newTokenRecord struct {
-	User  string `json:"user"`
-	Name  string `json:"name"`
-	Token string `json:"token"`
+	User  string `json:"user"`  // the user's name
+	Name  string `json:"name"`  // the token's name
+	Token string `json:"token"` // the secret
 }
 
 func (r *newTokenRecord) PrintText(o *render.Output) { o.Printf("%s\n", r.Token) }

@@ -22,10 +22,10 @@ func versionVerb() *verb {
 }
 
 type versionRecord struct {
-	Version    string `json:"version"`
-	Go         string `json:"go"`
-	Commit     string `json:"commit"`
-	CommitDate string `json:"commit_date"`
+	Version    string `json:"version"`     // the release
+	Go         string `json:"go"`          // the Go version that built it
+	Commit     string `json:"commit"`      // the source commit
+	CommitDate string `json:"commit_date"` // the date of that commit
 }
 
 func (r *versionRecord) PrintText(o *render.Output) {

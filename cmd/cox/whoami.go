@@ -22,13 +22,13 @@ ACLs can match: your IP address and certificate subject.
 }
 
 type identityRecord struct {
-	User          string   `json:"user,omitempty"` // absent if not logged in
-	Administrator bool     `json:"administrator"`
-	Others        []string `json:"others"`
-	LoginRequired bool     `json:"login_required"`
-	Roles         []string `json:"roles,omitempty"`
-	Namespaces    []string `json:"namespaces,omitempty"`
-	Closed        []string `json:"closed,omitempty"`
+	User          string   `json:"user,omitempty"`       // the user's name; absent if not logged in
+	Administrator bool     `json:"administrator"`        // true for an administrator
+	Others        []string `json:"others"`               // the address and certificate identities
+	LoginRequired bool     `json:"login_required"`       // true if the cluster requires logins
+	Roles         []string `json:"roles,omitempty"`      // the user's roles
+	Namespaces    []string `json:"namespaces,omitempty"` // the namespaces in which the user has a grant
+	Closed        []string `json:"closed,omitempty"`     // the subtrees that require a login
 }
 
 func (r *identityRecord) PrintText(o *render.Output) {

@@ -30,8 +30,8 @@ func (p Pair) Unreadable() bool {
 // A Difference describes a node that differs, as diff prints it. From or To is nil if that side
 // lacks the node.
 type Difference struct {
-	From *Line `json:"from,omitempty"`
-	To   *Line `json:"to,omitempty"`
+	From *Line `json:"from,omitempty"` // the node on the first side; absent if only the second has it
+	To   *Line `json:"to,omitempty"`   // the node on the second side; absent if only the first has it
 }
 
 // Difference converts p to export lines, omitting zxids, counters and leases.

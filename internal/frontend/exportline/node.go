@@ -46,17 +46,16 @@ func (n *Node) SameData(other *Node) bool {
 
 // Header is the first line of a file.
 type Header struct {
-	Version int    `json:"coxswain_export"`
-	Root    string `json:"root"`
+	Version int    `json:"coxswain_export"` // the format version
+	Root    string `json:"root"`            // the exported path
 
 	// Zxid is the transaction as of which the subtree was exported. If it is set, an import refuses
 	// to overwrite nodes that have changed since.
 	Zxid string `json:"zxid,omitempty"`
 
-	// LoginsRequired means that anonymous clients could read none of the nodes. Otherwise, Closed lists
-	// the subtrees for which that held, relative to Root.
-	LoginsRequired bool     `json:"logins_required,omitempty"`
-	Closed         []string `json:"closed,omitempty"`
+	LoginsRequired bool `json:"logins_required,omitempty"` // true if anonymous clients could read none of the nodes
+	// Closed holds the subtrees that required a login, relative to `root`, if only some did.
+	Closed []string `json:"closed,omitempty"`
 }
 
 // NewHeader returns the first line of an export of root. A zxid of 0 is omitted.
@@ -90,29 +89,34 @@ const Version = 2
 
 // Incomplete is the last line of an export that has failed.
 type Incomplete struct {
-	Reason string `json:"incomplete"`
+	Reason string `json:"incomplete"` // why the export failed
 }
 
 // A Line is the JSON encoding of one node.
 type Line struct {
-	Path     string `json:"path"`
+	Path string `json:"path"` // the path relative to `root`; `.` is the root itself
+	// Kind is `container`, `ttl`, or `leased` for an etcd key with a lease; absent for a persistent
+	// node.
 	Kind     string `json:"kind,omitempty"`
-	TTLMS    int64  `json:"ttl_ms,omitempty"`
-	Mzxid    string `json:"mzxid,omitempty"`
-	Sequence int64  `json:"sequence,omitempty"`
-	Version  int64  `json:"version,omitempty"`
+	TTLMS    int64  `json:"ttl_ms,omitempty"`   // the TTL of a TTL node
+	Mzxid    string `json:"mzxid,omitempty"`    // the transaction that last set the data; only with `--zxids`
+	Sequence int64  `json:"sequence,omitempty"` // the counter for sequential children
+	Version  int64  `json:"version,omitempty"`  // the data version, with `--counters` and always for etcd keys
 
-	CreateRevision string `json:"create_revision,omitempty"`
-	ModRevision    string `json:"mod_revision,omitempty"`
-	Lease          string `json:"lease,omitempty"`
-	LeaseMS        int64  `json:"lease_ms,omitempty"`
+	CreateRevision string `json:"create_revision,omitempty"` // the revision that created an etcd key
+	ModRevision    string `json:"mod_revision,omitempty"`    // the revision that last changed an etcd key
+	Lease          string `json:"lease,omitempty"`           // the ID of a key's lease, in hexadecimal
+	LeaseMS        int64  `json:"lease_ms,omitempty"`        // the time left on that lease
 
-	ACL        string `json:"acl,omitempty"` // in the format of [access.ParseList]
-	Data       string `json:"data,omitempty"`
-	Base64     []byte `json:"base64,omitempty"`
-	Null       bool   `json:"null,omitempty"`
-	Unreadable bool   `json:"unreadable,omitempty"` // if set, only Path is valid
-	Incomplete string `json:"incomplete,omitempty"` // see [Incomplete]; never set together with Path
+	ACL    string `json:"acl,omitempty"`    // the ACL as one string, such as `user:alice:rw,world:anyone:r`
+	Data   string `json:"data,omitempty"`   // the data, if it is valid UTF-8
+	Base64 []byte `json:"base64,omitempty"` // the data, if it is not valid UTF-8
+	Null   bool   `json:"null,omitempty"`   // true if a ZooKeeper client wrote null instead of empty data
+	// Unreadable is true for a node that `--skip-unreadable` left out; the line then has only
+	// `path`.
+	Unreadable bool `json:"unreadable,omitempty"`
+	// Incomplete is set only in the last line of a failed export, which has no `path`.
+	Incomplete string `json:"incomplete,omitempty"`
 }
 
 // rootPath is the path of the root in a line. No node can have this name.

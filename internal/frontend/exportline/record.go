@@ -10,20 +10,20 @@ import (
 
 // A Record is a line that is not a node. Exactly one of its fields is set. Format 1 has no records.
 type Record struct {
-	Namespace *Namespace `json:"namespace,omitempty"`
-	Quota     *Quota     `json:"quota,omitempty"`
-	End       *End       `json:"end,omitempty"`
+	Namespace *Namespace `json:"namespace,omitempty"` // a namespace that protected exported nodes
+	Quota     *Quota     `json:"quota,omitempty"`     // a quota that limited exported nodes
+	End       *End       `json:"end,omitempty"`       // set in the last line of a complete export
 }
 
 // A Namespace protected the exported nodes at and below Path. Its limits are zero if the exporting
 // user could not read them.
 type Namespace struct {
-	Name      string `json:"name"`
-	Path      string `json:"path"`
-	WriteRate int64  `json:"write_rate,omitempty"`
-	Watches   int64  `json:"watches,omitempty"`
-	Sessions  int64  `json:"sessions,omitempty"`
-	DNS       bool   `json:"dns,omitempty"`
+	Name      string `json:"name"`                 // the namespace's name
+	Path      string `json:"path"`                 // its root, relative to `root`
+	WriteRate int64  `json:"write_rate,omitempty"` // its limit on writes per second
+	Watches   int64  `json:"watches,omitempty"`    // its watch limit
+	Sessions  int64  `json:"sessions,omitempty"`   // its session limit
+	DNS       bool   `json:"dns,omitempty"`        // true if DNS serves its services
 }
 
 // NamespaceRecord returns the record of n in an export of the full path root, which it overlaps.
@@ -42,11 +42,11 @@ func (n *Namespace) Namespace() access.Namespace {
 
 // A Quota limited the subtree at Path.
 type Quota struct {
-	Path      string `json:"path"`
-	NodesSoft int64  `json:"nodes_soft,omitempty"`
-	NodesHard int64  `json:"nodes_hard,omitempty"`
-	BytesSoft int64  `json:"bytes_soft,omitempty"`
-	BytesHard int64  `json:"bytes_hard,omitempty"`
+	Path      string `json:"path"`                 // the limited subtree, relative to `root`
+	NodesSoft int64  `json:"nodes_soft,omitempty"` // the soft limit on nodes
+	NodesHard int64  `json:"nodes_hard,omitempty"` // the hard limit on nodes
+	BytesSoft int64  `json:"bytes_soft,omitempty"` // the soft limit on data bytes
+	BytesHard int64  `json:"bytes_hard,omitempty"` // the hard limit on data bytes
 }
 
 // QuotaRecord returns the record of q in an export of root, which contains q.Path.

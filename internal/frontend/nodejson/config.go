@@ -8,15 +8,17 @@ import (
 
 // Version is a version of a configuration.
 type Version struct {
-	Path    string          `json:"path,omitempty"`
-	Version int64           `json:"version"`
-	Value   json.RawMessage `json:"value,omitempty"` // absent if the stored value is not JSON
-	Zxid    string          `json:"zxid"`
-	TimeMS  int64           `json:"time_ms"`
-	By      string          `json:"by,omitempty"` // ID of the session that wrote it
-	User    string          `json:"user,omitempty"`
-	Comment string          `json:"comment,omitempty"`
-	Error   string          `json:"error,omitempty"` // why Value is absent
+	Path    string `json:"path,omitempty"` // the configuration's path
+	Version int64  `json:"version"`        // the version number
+	// Value is the stored JSON itself, not a string that contains it; absent if it is not valid
+	// JSON.
+	Value   json.RawMessage `json:"value,omitempty"`
+	Zxid    string          `json:"zxid"`              // the transaction that wrote it
+	TimeMS  int64           `json:"time_ms"`           // the time of that write
+	By      string          `json:"by,omitempty"`      // the ID of the writer's session; only from the history
+	User    string          `json:"user,omitempty"`    // the writer's user; only from the history
+	Comment string          `json:"comment,omitempty"` // the writer's comment; only from the history
+	Error   string          `json:"error,omitempty"`   // why the value is invalid
 }
 
 // NewVersion converts v. path may be empty.

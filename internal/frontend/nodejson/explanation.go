@@ -10,14 +10,20 @@ import (
 
 // An Explanation describes a node's purpose, holders and waiters.
 type Explanation struct {
-	Path    string  `json:"path"`
+	Path string `json:"path"` // the node's path
+	// Purpose is how the node is used: `lock`, `election`, `semaphore`, `members`, `place` (one
+	// contender's node), `ephemeral`, `lease`, `config`, `idle` (an empty container), `node`
+	// (anything else) or `absent`; in a recursive listing also `unreadable`, or `truncated` if
+	// there are too many members and leases to list.
 	Purpose string  `json:"purpose"`
-	Zxid    string  `json:"zxid"`
-	Stat    *Stat   `json:"stat,omitempty"`
-	Claims  []Claim `json:"claims"`
-	Permits int     `json:"permits,omitempty"`
-	LeftMS  int64   `json:"left_ms,omitempty"`
-	Warning string  `json:"warning,omitempty"`
+	Zxid    string  `json:"zxid"`              // the transaction that the explanation reflects
+	Stat    *Stat   `json:"stat,omitempty"`    // the node's metadata, if it exists
+	Claims  []Claim `json:"claims"`            // the holders, and then the waiters
+	Permits int     `json:"permits,omitempty"` // a semaphore's total
+	LeftMS  int64   `json:"left_ms,omitempty"` // the time left on a lease or lock-delay
+	// Warning is set if clients of a ZooKeeper library may hold the lock at the same time as native
+	// clients.
+	Warning string `json:"warning,omitempty"`
 }
 
 // NewExplanation converts e to its JSON form.
@@ -38,18 +44,18 @@ func NewExplanation(e recipes.Explanation) Explanation {
 
 // A Claim is the node that represents a holder or a waiter.
 type Claim struct {
-	Path     string   `json:"path"`
-	Holds    bool     `json:"holds"`
-	Shared   bool     `json:"shared,omitempty"`
-	Permits  int      `json:"permits,omitempty"`
-	WaitsFor string   `json:"waits_for,omitempty"`
-	Fence    uint64   `json:"fence"`
-	SinceMS  int64    `json:"since_ms"`
-	Session  *Session `json:"session,omitempty"`
-	Ended    bool     `json:"ended,omitempty"`
-	Hidden   bool     `json:"hidden,omitempty"` // only the session's ID is known
-	Lease    string   `json:"lease,omitempty"`  // an etcd key has a lease instead of a session
-	*Data
+	Path     string   `json:"path"`                // the holder's or waiter's node
+	Holds    bool     `json:"holds"`               // true for a holder, false for a waiter
+	Shared   bool     `json:"shared,omitempty"`    // true for a reader or a permit holder
+	Permits  int      `json:"permits,omitempty"`   // its number of semaphore permits
+	WaitsFor string   `json:"waits_for,omitempty"` // the node that a waiter waits for
+	Fence    uint64   `json:"fence"`               // its fencing token
+	SinceMS  int64    `json:"since_ms"`            // the time at which its node was created
+	Session  *Session `json:"session,omitempty"`   // its session
+	Ended    bool     `json:"ended,omitempty"`     // true if the session has just ended, so only its ID is known
+	Hidden   bool     `json:"hidden,omitempty"`    // true if you may not see the session, so only its ID is known
+	Lease    string   `json:"lease,omitempty"`     // the etcd lease that owns the node, in place of a session
+	*Data             // for a label or a candidate's value
 }
 
 // NewClaims converts claims to their JSON form. The result is never nil.

@@ -7,20 +7,20 @@ import (
 
 // Namespace is a namespace with its limits and usage.
 type Namespace struct {
-	Name      string   `json:"name"`
-	Path      string   `json:"path"`
-	Nodes     Resource `json:"nodes"`
-	Bytes     Resource `json:"bytes"`
-	Sessions  Resource `json:"sessions"`
-	Watches   Resource `json:"watches"` // counted on the responding server
-	WriteRate int64    `json:"write_rate,omitempty"`
-	DNS       bool     `json:"dns"`
+	Name      string   `json:"name"`                 // the namespace's name
+	Path      string   `json:"path"`                 // its root
+	Nodes     Resource `json:"nodes"`                // the node count
+	Bytes     Resource `json:"bytes"`                // the data size
+	Sessions  Resource `json:"sessions"`             // the session count
+	Watches   Resource `json:"watches"`              // the watch count, only on the server that responds
+	WriteRate int64    `json:"write_rate,omitempty"` // the limit on writes per second; absent if unlimited
+	DNS       bool     `json:"dns"`                  // true if DNS serves its services
 }
 
 // Resource is a usage and its limit.
 type Resource struct {
-	Used  int64 `json:"used"`
-	Limit int64 `json:"limit,omitempty"` // absent if unlimited
+	Used  int64 `json:"used"`            // the current usage
+	Limit int64 `json:"limit,omitempty"` // the limit; absent if unlimited
 }
 
 // NewNamespaces converts entries to their JSON form. The result is never nil.

@@ -10,20 +10,21 @@ import (
 
 // Stat is the JSON form of a node's stat.
 type Stat struct {
-	Czxid       string `json:"czxid"`
-	Mzxid       string `json:"mzxid"`
-	Pzxid       string `json:"pzxid"`
-	CtimeMS     int64  `json:"ctime_ms"`
-	MtimeMS     int64  `json:"mtime_ms"`
-	Version     int64  `json:"version"`
-	Cversion    int64  `json:"cversion"`
-	Aversion    int64  `json:"aversion"`
-	Owner       string `json:"owner,omitempty"`
-	DataLength  int64  `json:"data_length"`
-	NumChildren int64  `json:"num_children"`
-	Kind        string `json:"kind"`
-	TTLMS       int64  `json:"ttl_ms,omitempty"`
-	TTLLeftMS   *int64 `json:"ttl_left_ms,omitempty"`
+	Czxid       string `json:"czxid"`            // the transaction that created the node
+	Mzxid       string `json:"mzxid"`            // the transaction that last set its data
+	Pzxid       string `json:"pzxid"`            // the transaction that last created or deleted a child
+	CtimeMS     int64  `json:"ctime_ms"`         // the creation time
+	MtimeMS     int64  `json:"mtime_ms"`         // the modification time
+	Version     int64  `json:"version"`          // the number of changes to the data
+	Cversion    int64  `json:"cversion"`         // the number of changes to the children
+	Aversion    int64  `json:"aversion"`         // the number of changes to the ACL
+	Owner       string `json:"owner,omitempty"`  // the session that owns an ephemeral node
+	DataLength  int64  `json:"data_length"`      // the size of the data in bytes
+	NumChildren int64  `json:"num_children"`     // the number of children
+	Kind        string `json:"kind"`             // `persistent`, `ephemeral`, `container` or `ttl`
+	TTLMS       int64  `json:"ttl_ms,omitempty"` // the TTL of a TTL node
+	// TTLLeftMS is the time until a TTL node expires, only while it has no children; can be 0.
+	TTLLeftMS *int64 `json:"ttl_left_ms,omitempty"`
 }
 
 // NewStat converts s to its JSON form.
@@ -56,8 +57,8 @@ func TTLLeft(s client.Stat) (time.Duration, bool) {
 
 // Data is a node's data.
 type Data struct {
-	Data     string `json:"data"`
-	Encoding string `json:"encoding,omitempty"` // "base64", "hex", or absent for text
+	Data     string `json:"data"`               // the data
+	Encoding string `json:"encoding,omitempty"` // `base64` or `hex`, unless `data` is plain text
 }
 
 // NewData returns data as text if it is valid UTF-8, and otherwise in base64.

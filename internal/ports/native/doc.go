@@ -20,8 +20,8 @@
 //     server/conn_respond.go.
 //  7. Add the client method to client/read.go.
 //  8. Add a command in its own file, like cmd/cox/getallchildrennumber.go. Register it in
-//     cmd/cox/verb.go, and list its JSON fields in docs/shell-json.md. Run go test ./cmd/cox -run
-//     TestHelp -update and review the diff.
+//     cmd/cox/verb.go, and list its JSON type in cmd/cox/jsonoutputs_test.go. Run go test
+//     ./cmd/cox -run 'TestHelp|TestJSONReference' -update and review the diff.
 //
 // For a write, follow Incr. It replaces steps 5 to 7 with these:
 //

@@ -68,8 +68,8 @@ type Mirror struct {
 
 // An Event is a change in a mirror's state, or a warning.
 type Event struct {
-	Kind    string `json:"event"` // a [standby.State], or a word such as "problem"
-	Message string `json:"message"`
+	Kind    string `json:"event"`   // a mirror state, or a word such as `problem`
+	Message string `json:"message"` // a description for people
 }
 
 // A SourceError is a failure of the source rather than the target.

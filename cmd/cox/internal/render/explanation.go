@@ -144,7 +144,7 @@ func Holders(e recipes.Explanation, self client.SessionID) string {
 
 // A deadlock is a cycle of sessions that wait for each other.
 type deadlock struct {
-	Circle []nodejson.Claim `json:"circle"`
+	Circle []nodejson.Claim `json:"circle"` // the claims that wait for each other
 
 	claims []recipes.Claim
 	stall  time.Duration

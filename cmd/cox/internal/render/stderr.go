@@ -8,10 +8,10 @@ import (
 
 // Failure is an error as it is printed.
 type Failure struct {
-	Code    int32  `json:"code,omitempty"` // the server's error code; absent for other errors
-	Name    string `json:"name"`           // the server's error name, or one such as Usage
-	Path    string `json:"path,omitempty"`
-	Message string `json:"message"`
+	Code    int32  `json:"code,omitempty"` // the number of a server error, such as -101; absent for other errors
+	Name    string `json:"name"`           // the error's name, such as `NoNode` or `Usage`
+	Path    string `json:"path,omitempty"` // the node that the error concerns
+	Message string `json:"message"`        // a description for people
 
 	Hint string `json:"-"` // advice, printed on a second line in text mode
 	Exit int    `json:"-"` // the exit status for this failure

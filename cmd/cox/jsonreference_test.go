@@ -1,0 +1,157 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"go/ast"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+	"unicode"
+
+	"github.com/coxswain-io/coxswain/internal/test/generated"
+	"github.com/coxswain-io/coxswain/server/servertest"
+)
+
+// commands returns the commands that print the table's object, or nil if the title names an object.
+func (j jsonTable) commands() []string {
+	if unicode.IsUpper(rune(j.title[0])) {
+		return nil
+	}
+	return strings.Split(j.title, ", ")
+}
+
+func (j jsonTable) heading() string {
+	if j.commands() == nil {
+		return j.title
+	}
+	return "Output of `" + strings.Join(j.commands(), "`, `") + "`"
+}
+
+func (j jsonTable) object() reflect.Type { return generated.Object(reflect.TypeOf(j.value)) }
+
+var notInAnchor = regexp.MustCompile(`[^\w -]`)
+
+// jsonType describes how typ is encoded. An object links to its table.
+func jsonType(t *testing.T, typ reflect.Type) string {
+	switch typ {
+	case reflect.TypeFor[json.RawMessage]():
+		return "any"
+	case reflect.TypeFor[time.Time]():
+		return "RFC 3339 time"
+	case reflect.TypeFor[[]byte]():
+		return "string"
+	}
+	switch typ.Kind() {
+	case reflect.Pointer:
+		return jsonType(t, typ.Elem())
+	case reflect.Slice:
+		return "array of " + jsonType(t, typ.Elem())
+	case reflect.Map:
+		return "map of " + jsonType(t, typ.Elem())
+	case reflect.String:
+		return "string"
+	case reflect.Bool:
+		return "boolean"
+	case reflect.Struct:
+		for _, tables := range jsonTables {
+			for _, j := range tables {
+				if j.value != nil && j.object() == typ {
+					name, _, _ := strings.Cut(strings.ToLower(j.heading()), ",")
+					anchor := notInAnchor.ReplaceAllString(strings.ToLower(j.heading()), "")
+					return fmt.Sprintf("[%s](#%s)", name, strings.ReplaceAll(anchor, " ", "-"))
+				}
+			}
+		}
+		t.Errorf("jsonTables lacks %v", typ)
+	}
+	return "number"
+}
+
+func TestJSONReference(t *testing.T) {
+	source, regions := generated.NewSource(t, "../.."), map[string]string{}
+	for region, tables := range jsonTables {
+		var blocks []string
+		for _, j := range tables {
+			blocks = append(blocks, "### "+j.heading()+"\n")
+			if j.note != "" {
+				blocks = append(blocks, strings.ReplaceAll(j.note, "´", "`")+"\n")
+			}
+			if j.value == nil {
+				continue
+			}
+			table := "| Field | Type | Meaning |\n|---|---|---|\n"
+			for _, f := range source.Fields(j.object()) {
+				if f.Optional {
+					f.Name += "?"
+				}
+				table += fmt.Sprintf("| `%s` | %s | %s |\n", f.Name, jsonType(t, f.Type), f.Description)
+			}
+			blocks = append(blocks, table)
+		}
+		regions[region] = strings.Join(blocks, "\n")
+	}
+	generated.Regions(t, "../../docs/shell-json.md", regions, *update)
+}
+
+func TestJSONReferenceIsComplete(t *testing.T) {
+	listed := map[string]bool{} // commands and types
+	for _, tables := range jsonTables {
+		for _, j := range tables {
+			for _, command := range j.commands() {
+				listed["cox "+command] = true
+			}
+			if j.value != nil {
+				listed[j.object().PkgPath()+"."+j.object().Name()] = true
+			}
+		}
+	}
+	for _, v := range allVerbs() {
+		if listed["cox "+v.Name] {
+			continue
+		}
+		if len(v.actions) == 0 {
+			t.Errorf("jsonTables lacks the command %s", v.Name)
+		}
+		for _, action := range v.actions {
+			if !listed["cox "+v.Name+" "+action] {
+				t.Errorf("jsonTables lacks the command %s %s", v.Name, action)
+			}
+		}
+	}
+	here := reflect.TypeFor[verb]().PkgPath()
+	isJSON := func(f *ast.Field) bool { return f.Tag != nil && strings.Contains(f.Tag.Value, "json:") }
+	for name, declaration := range generated.NewSource(t, "../..").Structs(here) {
+		if slices.ContainsFunc(declaration.Fields.List, isJSON) && !listed[here+"."+name] {
+			t.Errorf("jsonTables lacks the type %s", name)
+		}
+	}
+}
+
+func TestStreamedJSONMatchesItsType(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.Start(t, 1)
+	fill(t, cluster.Client(t), []string{"/a", "/a/b"})
+	for command, typed := range map[string]any{
+		"ls --page 1": new(streamedNames), "ls -l --page 1": new(streamedEntries),
+		"ls -R": new(streamedPaths), "du --memory": new(streamedUsage),
+	} {
+		status, printed, stderr := cox(cluster, "", strings.Fields("--json "+command+" /a")...)
+		var fields map[string]any
+		if status != 0 || json.Unmarshal([]byte(printed), &fields) != nil || json.Unmarshal([]byte(printed), typed) != nil {
+			t.Fatalf("%s exits with %d and prints %s%s", command, status, printed, stderr)
+		}
+		for _, f := range generated.NewSource(t, "../..").Fields(reflect.TypeOf(typed).Elem()) {
+			if _, ok := fields[f.Name]; !ok {
+				t.Errorf("%s does not print %s", command, f.Name)
+			}
+			delete(fields, f.Name)
+		}
+		if len(fields) > 0 {
+			t.Errorf("%T lacks %v", typed, fields)
+		}
+	}
+}
