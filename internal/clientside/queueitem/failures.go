@@ -28,9 +28,9 @@ const (
 
 // A Failure is the error that ended one of an item's attempts.
 type Failure struct {
-	Attempt int64  `json:"attempt"`
-	TimeMS  int64  `json:"time_ms"`
-	Error   string `json:"error"`
+	Attempt int64  `json:"attempt"` // the attempt, counted from 1
+	TimeMS  int64  `json:"time_ms"` // the time at which it failed
+	Error   string `json:"error"`   // the error text
 }
 
 // FailuresPath returns the node that stores the errors of the item with the given path or ID.

@@ -35,7 +35,7 @@ var accessRoutes = []route{
 }
 
 type rootsJSON struct {
-	Roots []string `json:"roots"`
+	Roots []string `json:"roots"` // the paths at which the caller can start browsing
 }
 
 func getRoots(r *request) error {
@@ -66,10 +66,9 @@ func (r *request) readableRoots() ([]string, error) {
 }
 
 type permissionsJSON struct {
-	Path    string `json:"path"`
-	Allowed string `json:"allowed"`
-	// Why gives the reason for each denial, keyed by permission name.
-	Why map[string]string `json:"why,omitempty"`
+	Path    string            `json:"path"`          // the node's path
+	Allowed string            `json:"allowed"`       // the letters of the caller's permissions; empty if there are none
+	Why     map[string]string `json:"why,omitempty"` // the reason for each denial, keyed by permission name
 }
 
 func getPermissions(r *request) error {
@@ -97,9 +96,9 @@ func getPermissions(r *request) error {
 
 // aclJSON is an access control list, with entries in the format that cox uses.
 type aclJSON struct {
-	Path     string   `json:"path,omitempty"`
-	ACL      []string `json:"acl"`
-	Aversion int64    `json:"aversion"`
+	Path     string   `json:"path,omitempty"` // the node's path
+	ACL      []string `json:"acl"`            // entries such as `user:alice:rw`; empty if the node has no ACL
+	Aversion int64    `json:"aversion"`       // the number of changes to the ACL
 }
 
 func getACL(r *request) error {
@@ -123,7 +122,7 @@ func (r *request) replyACL(list access.List, stat client.Stat) error {
 }
 
 type aclUpdateJSON struct {
-	ACL *[]string `json:"acl" api:"required"`
+	ACL *[]string `json:"acl" api:"required"` // the new entries, such as `user:alice:rw`
 }
 
 func putACL(r *request) error {

@@ -55,7 +55,7 @@ func getChanges(r *request) error {
 }
 
 type changesJSON struct {
-	Changed    []string `json:"changed"`
+	Changed    []string `json:"changed"`              // the requested paths whose node or children changed
 	Unreadable []string `json:"unreadable,omitempty"` // requested paths that the caller may not read
 }
 

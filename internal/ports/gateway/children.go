@@ -19,16 +19,16 @@ var limitParam = param{"limit", "maximum page size; the response includes next i
 
 // childJSON is one child of a node.
 type childJSON struct {
-	Name string         `json:"name"`
-	Stat *nodejson.Stat `json:"stat"`
+	Name string         `json:"name"` // the child's name
+	Stat *nodejson.Stat `json:"stat"` // its metadata; null if the caller may not read it
 }
 
 type childrenJSON struct {
-	Path     string         `json:"path"`
-	Children []childJSON    `json:"children,omitzero"`
-	Names    []string       `json:"names,omitzero"`
-	Next     string         `json:"next,omitempty"`
-	Stat     *nodejson.Stat `json:"stat"`
+	Path     string         `json:"path"`              // the parent's path
+	Children []childJSON    `json:"children,omitzero"` // the children, unless only names were requested
+	Names    []string       `json:"names,omitzero"`    // the children's names, with `?names=true`
+	Next     string         `json:"next,omitempty"`    // the `after` value for the next page; absent on the last
+	Stat     *nodejson.Stat `json:"stat"`              // the parent's metadata
 }
 
 func getChildren(r *request) error {

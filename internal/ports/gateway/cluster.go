@@ -33,11 +33,11 @@ func getCluster(r *request) error {
 }
 
 type identityJSON struct {
-	User          string   `json:"user,omitempty"`
-	Administrator bool     `json:"administrator"`
-	Others        []string `json:"others"`
-	LoginRequired bool     `json:"login_required"`
-	Roles         []string `json:"roles,omitempty"`
+	User          string   `json:"user,omitempty"`       // the user's name; absent if not logged in
+	Administrator bool     `json:"administrator"`        // true for an administrator
+	Others        []string `json:"others"`               // the address and certificate identities
+	LoginRequired bool     `json:"login_required"`       // true if the cluster requires logins
+	Roles         []string `json:"roles,omitempty"`      // the user's roles
 	Namespaces    []string `json:"namespaces,omitempty"` // namespaces in which the caller has a grant
 }
 

@@ -141,8 +141,8 @@ func configSnapshots(watch *recipes.ConfigWatch[json.RawMessage], path string, o
 }
 
 type historyJSON struct {
-	Path     string             `json:"path"`
-	Versions []nodejson.Version `json:"versions"`
+	Path     string             `json:"path"`     // the configuration's path
+	Versions []nodejson.Version `json:"versions"` // the retained versions
 }
 
 func (r *request) replyHistory(config *jsonConfig, path string) error {

@@ -63,6 +63,9 @@
 // derived. Its handler either responds or returns an error. Writes go through [request.write] or
 // [request.once], which apply the Coxswain-Hold and Idempotency-Key headers.
 //
+// The comments of the JSON fields are their descriptions in the OpenAPI document. After changing
+// one, run go test -run TestFieldDescriptions -update.
+//
 // # Concurrency
 //
 // A request runs on its HTTP server goroutine. The gateway starts a goroutine to open or close a

@@ -42,11 +42,11 @@ var electionRoutes = []route{
 
 // termJSON describes an election's current leader.
 type termJSON struct {
-	Election string `json:"election"`
-	Term     uint64 `json:"term,omitempty"` // increases with each leader; absent if none
-	Session  string `json:"session,omitempty"`
-	Hold     string `json:"hold,omitempty"`   // value for the Coxswain-Hold header
-	Ticket   string `json:"ticket,omitempty"` // set if the leader campaigned with ?ticket=
+	Election string `json:"election"`          // the election's path
+	Term     uint64 `json:"term,omitempty"`    // a number that increases with each leader; absent if there is none
+	Session  string `json:"session,omitempty"` // the ID of the leader's session
+	Hold     string `json:"hold,omitempty"`    // value for the Coxswain-Hold header
+	Ticket   string `json:"ticket,omitempty"`  // set if the leader campaigned with `?ticket=`
 	valueJSON
 	At     string `json:"at,omitempty"`     // zxid as of which this state is reported
 	Missed bool   `json:"missed,omitempty"` // there may have been other leaders since the last event
@@ -208,8 +208,8 @@ func putElection(r *request) error {
 }
 
 type resignedJSON struct {
-	Election string `json:"election"`
-	Released bool   `json:"released"`
+	Election string `json:"election"` // the election's path
+	Released bool   `json:"released"` // always true
 }
 
 func deleteElection(r *request) error {

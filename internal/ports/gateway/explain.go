@@ -26,12 +26,12 @@ var explainRoutes = []route{{
 }}
 
 type deadlockJSON struct {
-	Circle []nodejson.Claim `json:"circle"`
+	Circle []nodejson.Claim `json:"circle"` // the claims that wait for each other
 }
 
 type explanationsJSON struct {
-	Explanations []nodejson.Explanation `json:"explanations"`
-	Deadlocks    []deadlockJSON         `json:"deadlocks"`
+	Explanations []nodejson.Explanation `json:"explanations"` // one explanation per node
+	Deadlocks    []deadlockJSON         `json:"deadlocks"`    // the deadlocks among their claims
 }
 
 // explanationBytes estimates the maximum size of the explain response for path.

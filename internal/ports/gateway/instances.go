@@ -14,17 +14,17 @@ import (
 
 // registrationJSON is the body of a request that registers an instance.
 type registrationJSON struct {
-	Address  string            `json:"address" api:"required"`
-	Tags     []string          `json:"tags"`
-	Metadata map[string]string `json:"metadata"`
-	Check    *healthcheck.Spec `json:"check"`
-	Report   *reportJSON       `json:"report"` // initial health; cannot be combined with Check
+	Address  string            `json:"address" api:"required"` // the instance's address
+	Tags     []string          `json:"tags"`                   // its tags
+	Metadata map[string]string `json:"metadata"`               // its metadata
+	Check    *healthcheck.Spec `json:"check"`                  // its health check
+	Report   *reportJSON       `json:"report"`                 // its initial health; cannot be combined with `check`
 }
 
 // reportJSON is the body of a health report.
 type reportJSON struct {
-	Health recipes.Health `json:"health"`
-	Note   string         `json:"note"`
+	Health recipes.Health `json:"health"` // the instance's health
+	Note   string         `json:"note"`   // why it is critical
 }
 
 func (r *reportJSON) validate() error {
@@ -39,10 +39,10 @@ func (r *reportJSON) validate() error {
 
 // registeredJSON is the response to a registration or a health report.
 type registeredJSON struct {
-	Service string         `json:"service"`
-	ID      string         `json:"id"`
-	Health  recipes.Health `json:"health"`
-	Session string         `json:"session,omitempty"` // absent if persistent
+	Service string         `json:"service"`           // the service's name
+	ID      string         `json:"id"`                // the instance's ID
+	Health  recipes.Health `json:"health"`            // its health
+	Session string         `json:"session,omitempty"` // the ID of its session; absent if it is persistent
 }
 
 func registry(c *client.Client) *recipes.Registry { return recipes.NewRegistry(c, layout.ServicesRoot) }

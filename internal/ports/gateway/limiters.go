@@ -32,7 +32,7 @@ var limiterRoutes = []route{
 }
 
 type grantJSON struct {
-	Granted bool  `json:"granted"`
+	Granted bool  `json:"granted"`            // true if the tokens were taken
 	RetryMS int64 `json:"retry_ms,omitempty"` // estimated time until the tokens are available
 }
 

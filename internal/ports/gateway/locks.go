@@ -35,7 +35,7 @@ var lockRoutes = []route{
 
 // holdJSON is the response to a successful lock acquisition.
 type holdJSON struct {
-	Lock  string `json:"lock"`
+	Lock  string `json:"lock"`  // the lock's path
 	Hold  string `json:"hold"`  // value for the Coxswain-Hold header
 	Fence uint64 `json:"fence"` // fencing token; greater than that of every earlier holder
 
@@ -93,8 +93,8 @@ func postLock(r *request) error {
 }
 
 type releasedJSON struct {
-	Lock     string `json:"lock"`
-	Released bool   `json:"released"`
+	Lock     string `json:"lock"`     // the lock's path
+	Released bool   `json:"released"` // always true
 }
 
 func deleteLock(r *request) error {

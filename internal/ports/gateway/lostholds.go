@@ -13,7 +13,7 @@ const holdsMax = 10_000
 
 // renewalJSON is the optional body of PUT /v1/session.
 type renewalJSON struct {
-	Holds []string `json:"holds"`
+	Holds []string `json:"holds"` // holds to check; the response lists the lost ones
 }
 
 // lostHolds returns the holds in texts that have been lost. If all are still held, it waits up to

@@ -97,7 +97,7 @@ func (r *request) link(path string) string {
 }
 
 type namespacesJSON struct {
-	Namespaces []nodejson.Namespace `json:"namespaces"`
+	Namespaces []nodejson.Namespace `json:"namespaces"` // the namespaces
 }
 
 func getNamespaces(r *request) error {

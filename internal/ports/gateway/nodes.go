@@ -110,9 +110,9 @@ func (r *request) describeStat(s client.Stat) {
 
 // writtenJSON is the response to a node write.
 type writtenJSON struct {
-	Path    string         `json:"path"`
-	Created bool           `json:"created"`
-	Stat    *nodejson.Stat `json:"stat"`
+	Path    string         `json:"path"`    // the node's path
+	Created bool           `json:"created"` // false if the node existed
+	Stat    *nodejson.Stat `json:"stat"`    // the node's metadata
 }
 
 func putNode(r *request) error {
@@ -207,8 +207,8 @@ func (r *request) written(path string, created bool, stat client.Stat) error {
 }
 
 type deletedJSON struct {
-	Path    string `json:"path"`
-	Deleted int64  `json:"deleted"`
+	Path    string `json:"path"`    // the node's path
+	Deleted int64  `json:"deleted"` // the number of nodes deleted
 }
 
 func deleteNode(r *request) error {

@@ -54,11 +54,12 @@ const (
 
 // ownSessionJSON describes an HTTP client's session.
 type ownSessionJSON struct {
-	Secret     string   `json:"session,omitempty"` // set only when the session is opened
-	ID         string   `json:"id"`
-	TTLMS      int64    `json:"ttl_ms"`
-	Ephemerals []string `json:"ephemerals,omitzero"`
-	Lost       []string `json:"lost,omitzero"` // those of the holds in the renewal request that were lost
+	// Secret is the secret for the Coxswain-Session header; set only when the session is opened.
+	Secret     string   `json:"session,omitempty"`
+	ID         string   `json:"id"`                  // the session's ID
+	TTLMS      int64    `json:"ttl_ms"`              // its idle timeout
+	Ephemerals []string `json:"ephemerals,omitzero"` // the paths of its ephemeral nodes
+	Lost       []string `json:"lost,omitzero"`       // those of the holds in the renewal request that were lost
 }
 
 // Only the arrival of a request renews a session, because an open connection does not prove that
@@ -73,9 +74,9 @@ var renewParam = param{"renew", "has no effect: only the arrival of a request re
 
 // sessionOptionsJSON is an alternative to the query parameters of POST /v1/sessions.
 type sessionOptionsJSON struct {
-	TTL   *string `json:"ttl"`
-	Name  *string `json:"name"`
-	Renew *string `json:"renew"`
+	TTL   *string `json:"ttl"`   // the idle timeout, from 1s to 10m (default 30s)
+	Name  *string `json:"name"`  // a human-readable client name
+	Renew *string `json:"renew"` // has no effect
 }
 
 // sessionOptions merges the body into the query and returns the validated options.

@@ -18,18 +18,17 @@ import (
 // A problem is an RFC 9457 problem document. A handler returns one as an error to send it as the
 // response.
 type problem struct {
-	Type   string `json:"type"`
-	Title  string `json:"title"`
-	Status int    `json:"status"`
-	Detail string `json:"detail"`
-	Code   string `json:"code"`             // a service or gateway error code
-	Reason string `json:"reason,omitempty"` // "read-only" if the subtree is a standby or has moved
+	Type   string `json:"type"`             // always `about:blank`
+	Title  string `json:"title"`            // the text of the HTTP status
+	Status int    `json:"status"`           // the HTTP status
+	Detail string `json:"detail"`           // a description for people
+	Code   string `json:"code"`             // a stable error code, such as `NoNode`
+	Reason string `json:"reason,omitempty"` // `read-only` if the subtree is a standby or has moved
 	Path   string `json:"path,omitempty"`   // the node that caused the error
 	Branch string `json:"branch,omitempty"` // the transaction's branch that failed: if, then or else
 	// Operation is the zero-based index of the failed operation in Branch.
-	Operation *int `json:"operation,omitempty"`
-	// Outcome is "unknown" if the change may have been applied, or may still be.
-	Outcome string `json:"outcome,omitempty"`
+	Operation *int   `json:"operation,omitempty"`
+	Outcome   string `json:"outcome,omitempty"` // `unknown` if the change may have been applied, or may still be
 
 	allow      string // value of the Allow header
 	retryAfter int    // seconds

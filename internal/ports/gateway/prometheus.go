@@ -20,8 +20,8 @@ var prometheusRoutes = []route{{
 
 // targetGroupJSON is one instance as a Prometheus target group.
 type targetGroupJSON struct {
-	Targets []string          `json:"targets"`
-	Labels  map[string]string `json:"labels"`
+	Targets []string          `json:"targets"` // the instance's address
+	Labels  map[string]string `json:"labels"`  // labels that start with `__meta_coxswain_`
 }
 
 // getTargets lists service instances as Prometheus targets. It fails if any selected service is

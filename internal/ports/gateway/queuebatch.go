@@ -40,18 +40,18 @@ const (
 )
 
 type batchJSON struct {
-	Finish []finishJSON `json:"finish"`
+	Finish []finishJSON `json:"finish"` // the claims to finish before new items are claimed
 }
 
 type finishJSON struct {
-	Hold   string  `json:"hold" api:"required"`
-	Action string  `json:"action" api:"required"`
-	Error  *string `json:"error"` // for actionRetry; absent if the handler was not called
+	Hold   string  `json:"hold" api:"required"`   // the claim's hold
+	Action string  `json:"action" api:"required"` // `ack`, `retry`, `refund` or `release`
+	Error  *string `json:"error"`                 // the error text for `retry`; absent if the handler was not called
 }
 
 type batchResultJSON struct {
-	Finished []finishedJSON `json:"finished"`
-	Items    []itemJSON     `json:"items"`
+	Finished []finishedJSON `json:"finished"`          // one outcome per entry of `finish`
+	Items    []itemJSON     `json:"items"`             // the newly claimed items
 	Problem  *problem       `json:"problem,omitempty"` // why no item was claimed
 }
 

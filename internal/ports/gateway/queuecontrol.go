@@ -43,17 +43,17 @@ var queueControlRoutes = []route{
 }
 
 type schedulesJSON struct {
-	Schedules []scheduleJSON `json:"schedules"`
+	Schedules []scheduleJSON `json:"schedules"` // the queue's schedules
 }
 
 type scheduleJSON struct {
-	Name      string `json:"name"`
-	Cron      string `json:"cron"`
-	Zone      string `json:"zone"`
-	Priority  int    `json:"priority"`
-	RunMissed bool   `json:"run_missed"`
-	NextMS    int64  `json:"next_ms"`
-	Overdue   bool   `json:"overdue"`
+	Name      string `json:"name"`       // the schedule's name
+	Cron      string `json:"cron"`       // its cron expression
+	Zone      string `json:"zone"`       // its time zone
+	Priority  int    `json:"priority"`   // the priority of its items
+	RunMissed bool   `json:"run_missed"` // true if every missed time gets an item, not only the latest
+	NextMS    int64  `json:"next_ms"`    // the time of the next run
+	Overdue   bool   `json:"overdue"`    // true if that run is overdue
 }
 
 // changeQueue calls change with the queue named in the URL, under the request's guard headers.

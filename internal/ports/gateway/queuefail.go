@@ -51,13 +51,16 @@ const (
 )
 
 type finishedJSON struct {
+	// State is the outcome: `done`, `ready`, `delayed` or `failed`; `lost` if the claim was gone,
+	// `repeated` if it was gone and an earlier request had the same key, or `held` if the write
+	// failed.
 	State    string   `json:"state"`
-	Warnings []string `json:"warnings,omitempty"`
-	Problem  *problem `json:"problem,omitempty"` // for stateHeld
+	Warnings []string `json:"warnings,omitempty"` // what could not be done as requested
+	Problem  *problem `json:"problem,omitempty"`  // why the write failed, for the state `held`
 }
 
 type requeueJSON struct {
-	ID string `json:"id" api:"required"`
+	ID string `json:"id" api:"required"` // the ID of the failed item
 }
 
 // policy returns the worker's policy for the failing items of the queue at path.

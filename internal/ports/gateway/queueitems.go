@@ -59,11 +59,11 @@ var queueItemRoutes = []route{
 }
 
 type itemCountsJSON struct {
-	Ready    int64 `json:"ready"`
-	Claimed  int64 `json:"claimed"`
-	Delayed  int64 `json:"delayed"`
-	Failed   int64 `json:"failed"`
-	Blocked  int64 `json:"blocked"`
+	Ready    int64 `json:"ready"`               // items that can be claimed
+	Claimed  int64 `json:"claimed"`             // items that a consumer holds
+	Delayed  int64 `json:"delayed"`             // items that are not due yet
+	Failed   int64 `json:"failed"`              // items that have failed
+	Blocked  int64 `json:"blocked"`             // items with an unreadable or unrecognized child node
 	OldestMS int64 `json:"oldest_ms,omitempty"` // when the oldest ready item was added or retried
 }
 
@@ -84,15 +84,15 @@ func (c *itemCountsJSON) add(item recipes.ItemInfo) {
 }
 
 type queuesJSON struct {
-	Queues  []queueSummaryJSON `json:"queues"`
+	Queues  []queueSummaryJSON `json:"queues"`            // the queues in use
 	Partial bool               `json:"partial,omitempty"` // more queues may exist
 }
 
 type queueSummaryJSON struct {
 	queueJSON
-	Consumers int64          `json:"consumers"`
-	Schedules []scheduleJSON `json:"schedules,omitempty"`
-	// Counts is absent if counting this queue would take the listing over itemsCountedMax.
+	Consumers int64          `json:"consumers"`           // the number of waiting consumers
+	Schedules []scheduleJSON `json:"schedules,omitempty"` // the queue's schedules
+	// Counts holds the items by state; absent if the listing has too many items to count.
 	Counts     *itemCountsJSON `json:"counts,omitempty"`
 	Unreadable bool            `json:"unreadable,omitempty"` // the caller may not read the queue, so the numbers are unknown
 }
@@ -189,32 +189,32 @@ func (r *request) summarizeQueue(path string, countable int64) (s queueSummaryJS
 }
 
 type itemsJSON struct {
-	Queue   string            `json:"queue"`
-	Paused  bool              `json:"paused,omitempty"`
-	Counts  itemCountsJSON    `json:"counts"`
-	Items   []listedItemJSON  `json:"items"`
+	Queue   string            `json:"queue"`             // the queue's path
+	Paused  bool              `json:"paused,omitempty"`  // true if the queue is paused
+	Counts  itemCountsJSON    `json:"counts"`            // the items by state
+	Items   []listedItemJSON  `json:"items"`             // one page of items for each state
 	Next    map[string]string `json:"next"`              // cursor for each state with more items
 	Partial bool              `json:"partial,omitempty"` // some items are missing because the caller may not read them
 }
 
 type listedItemJSON struct {
-	ID        string `json:"id"`
-	Name      string `json:"name"`
-	Path      string `json:"path"`
-	Czxid     string `json:"czxid"`
-	State     string `json:"state"`
-	Priority  int    `json:"priority"`
-	Attempts  int64  `json:"attempts"`
-	AddedMS   int64  `json:"added_ms"`
-	DueMS     int64  `json:"due_ms,omitempty"`
-	ClaimedMS int64  `json:"claimed_ms,omitempty"`
-	Session   string `json:"session,omitempty"`
-	Bytes     int64  `json:"bytes"`
-	valueJSON        // absent above payloadBytesMax, or if the item has just been removed
+	ID        string `json:"id"`                   // the item's ID
+	Name      string `json:"name"`                 // the name of its node
+	Path      string `json:"path"`                 // the path of its node
+	Czxid     string `json:"czxid"`                // the transaction that created its node
+	State     string `json:"state"`                // `ready`, `claimed`, `delayed`, `failed` or `blocked`
+	Priority  int    `json:"priority"`             // from 0 (taken first) to 999
+	Attempts  int64  `json:"attempts"`             // the number of deliveries so far
+	AddedMS   int64  `json:"added_ms"`             // the time at which it was added or retried
+	DueMS     int64  `json:"due_ms,omitempty"`     // the time at which a delayed item becomes ready
+	ClaimedMS int64  `json:"claimed_ms,omitempty"` // the time at which it was claimed
+	Session   string `json:"session,omitempty"`    // the ID of the session that claimed it
+	Bytes     int64  `json:"bytes"`                // the size of its payload
+	valueJSON        // absent if large, or if the item has just been removed
 
-	Origin      string              `json:"origin"`         // the queue to which the item was added
-	From        string              `json:"from,omitempty"` // in a failed queue: the queue in which it failed
-	Errors      []queueitem.Failure `json:"errors,omitempty"`
+	Origin      string              `json:"origin"`                 // the queue to which the item was added
+	From        string              `json:"from,omitempty"`         // in a failed queue: the queue in which it failed
+	Errors      []queueitem.Failure `json:"errors,omitempty"`       // the errors of earlier attempts
 	ScheduledMS int64               `json:"scheduled_ms,omitempty"` // the time for which a schedule added it
 }
 
@@ -380,11 +380,11 @@ func postDue(r *request) error {
 }
 
 type cancelJSON struct {
-	ID     string          `json:"id" api:"required"`
-	Text   *string         `json:"text" api:"nonnull"`
-	JSON   json.RawMessage `json:"json"`
-	Base64 *string         `json:"base64" api:"nonnull"`
-	Czxid  string          `json:"czxid" api:"guard"`
+	ID     string          `json:"id" api:"required"`    // the item's ID
+	Text   *string         `json:"text" api:"nonnull"`   // cancel only if the payload is this text
+	JSON   json.RawMessage `json:"json"`                 // cancel only if the payload is this JSON value
+	Base64 *string         `json:"base64" api:"nonnull"` // cancel only if the payload is these bytes
+	Czxid  string          `json:"czxid" api:"guard"`    // cancel only if this transaction created the item's node
 }
 
 func (c *cancelJSON) guards() ([]client.WriteOption, error) {

@@ -16,8 +16,8 @@ var (
 )
 
 type movedJSON struct {
-	Path string `json:"path"`
-	ID   string `json:"id"`
+	Path string `json:"path"` // the item's new path
+	ID   string `json:"id"`   // its ID, which has not changed
 }
 
 func postRelease(r *request) error {

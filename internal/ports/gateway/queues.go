@@ -56,45 +56,48 @@ var queueRoutes = []route{
 }
 
 type queueJSON struct {
-	Queue  string `json:"queue"`
-	Length int64  `json:"length"`
-	Paused bool   `json:"paused,omitempty"`
+	Queue  string `json:"queue"`            // the queue's path
+	Length int64  `json:"length"`           // the number of items that have not failed
+	Paused bool   `json:"paused,omitempty"` // true if the queue is paused
 }
 
 // duplicateJSON names the earlier item with the same key.
 type duplicateJSON struct {
-	Path    string `json:"path"`
-	Existed bool   `json:"existed"`
+	Path    string `json:"path"`    // the ID of the earlier item
+	Existed bool   `json:"existed"` // always true
 }
 
 // itemJSON is a claimed item.
 type itemJSON struct {
-	Path string `json:"path"`
-	ID   string `json:"id"` // the item's original path, which stays the same when a retry or move changes Path
+	Path string `json:"path"` // the path of the item's node
+	// ID is the item's original path, which stays the same when a retry or move changes `path`.
+	ID string `json:"id"`
 	valueJSON
-	Attempt int64  `json:"attempt"` // starts at 1
+	Attempt int64  `json:"attempt"` // this delivery, counted from 1
 	Hold    string `json:"hold"`    // value for the Coxswain-Hold header
-	Fence   uint64 `json:"fence"`
+	Fence   uint64 `json:"fence"`   // the claim's fencing token
 
-	Origin    string              `json:"origin"` // the queue to which the item was added
-	Errors    []queueitem.Failure `json:"errors,omitempty"`
-	DueMS     int64               `json:"due_ms,omitempty"`    // the time for which a schedule added it
-	Suspect   bool                `json:"suspect,omitempty"`   // in a batch; see [queueitem.Policy.IsSuspect]
-	Exhausted bool                `json:"exhausted,omitempty"` // in a batch; see [queueitem.Policy.IsExhausted]
+	Origin string              `json:"origin"`           // the queue to which the item was added
+	Errors []queueitem.Failure `json:"errors,omitempty"` // the errors of earlier attempts
+	DueMS  int64               `json:"due_ms,omitempty"` // the time for which a schedule added it
+	// Suspect is true in a batch if the item may have crashed a worker; handle it alone.
+	Suspect bool `json:"suspect,omitempty"`
+	// Exhausted is true in a batch if the item has no attempt left; do not call its handler.
+	Exhausted bool `json:"exhausted,omitempty"`
 }
 
 type ackJSON struct {
-	Then []operationJSON `json:"then"`
+	Then []operationJSON `json:"then"` // operations to apply in the same transaction
 }
 
 // enqueueJSON is the transaction operation that adds an item.
 type enqueueJSON struct {
-	Queue string `json:"queue" api:"required"`
+	Queue string `json:"queue" api:"required"` // the queue that receives the item
 	valueJSON
-	Priority *int64  `json:"priority"`
-	Delay    *string `json:"delay"`
-	Key      *string `json:"key" api:"nonnull"`
-	Keep     *string `json:"keep"`
+	Priority *int64  `json:"priority"`          // from 0 (taken first) to 999; the default is 500
+	Delay    *string `json:"delay"`             // the delay before the item becomes available, such as 30s
+	Key      *string `json:"key" api:"nonnull"` // a de-duplication key; if the queue has it, nothing is added
+	Keep     *string `json:"keep"`              // how long the queue keeps the key once the item is due; the default is 5m
 }
 
 // ops returns the operations that add the item. position identifies this enqueue among the

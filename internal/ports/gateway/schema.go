@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"encoding/json"
+	"maps"
 	"reflect"
 	"strings"
 	"time"
@@ -100,6 +101,8 @@ func (s schemas) ofStruct(t reflect.Type, request bool) object {
 		if always && f.typ.Kind() == reflect.Pointer {
 			schema = object{"oneOf": []object{schema, {"type": "null"}}}
 		}
+		schema = maps.Clone(schema) // fields share the schemas of simple types
+		schema["description"] = fieldDescriptions[schemaName(t)+"."+f.name]
 		properties[f.name] = schema
 		if always || f.rule == "required" {
 			required = append(required, f.name)

@@ -56,12 +56,12 @@ const instancePath = "/v1/services/{name}/{id}"
 
 // instanceJSON is an instance of a service.
 type instanceJSON struct {
-	ID       string            `json:"id"`
-	Address  string            `json:"address"`
-	Tags     []string          `json:"tags,omitempty"`
-	Metadata map[string]string `json:"metadata,omitempty"`
-	Health   recipes.Health    `json:"health"`
-	Note     string            `json:"note,omitempty"` // why it is critical
+	ID       string            `json:"id"`                 // the instance's ID
+	Address  string            `json:"address"`            // its address
+	Tags     []string          `json:"tags,omitempty"`     // its tags
+	Metadata map[string]string `json:"metadata,omitempty"` // its metadata
+	Health   recipes.Health    `json:"health"`             // its health
+	Note     string            `json:"note,omitempty"`     // why it is critical
 	// SinceMS is the time of the registration or of the last health change.
 	SinceMS int64  `json:"since_ms"`
 	Session string `json:"session,omitempty"` // ID of the owning session
@@ -69,8 +69,8 @@ type instanceJSON struct {
 
 // serviceJSON is a service and, if requested, its instances.
 type serviceJSON struct {
-	Name       string         `json:"name"`
-	Instances  []instanceJSON `json:"instances,omitzero"`
+	Name       string         `json:"name"`                 // the service's name
+	Instances  []instanceJSON `json:"instances,omitzero"`   // its instances, if requested
 	Unreadable bool           `json:"unreadable,omitempty"` // the caller may not read all instances
 }
 
@@ -105,7 +105,7 @@ func getServices(r *request) error {
 }
 
 type servicesJSON struct {
-	Services []serviceJSON `json:"services"`
+	Services []serviceJSON `json:"services"` // the services
 }
 
 func (r *request) serviceNames() ([]serviceJSON, error) {

@@ -36,8 +36,8 @@ const (
 )
 
 type sessionsJSON struct {
-	Sessions []*nodejson.Session `json:"sessions"`
-	Next     string              `json:"next,omitempty"`
+	Sessions []*nodejson.Session `json:"sessions"`       // one page of sessions
+	Next     string              `json:"next,omitempty"` // the `after` value for the next page; absent on the last
 }
 
 func getSessions(r *request) error {

@@ -29,9 +29,9 @@ var (
 // contenderJSON is the response for a ticket that has been granted (status 200) or is still queued
 // (status 202).
 type contenderJSON struct {
-	Ticket string `json:"ticket"`
-	Hold   string `json:"hold,omitempty"` // value for the Coxswain-Hold header
-	Fence  uint64 `json:"fence,omitempty"`
+	Ticket string `json:"ticket"`          // the ticket's name
+	Hold   string `json:"hold,omitempty"`  // value for the Coxswain-Hold header
+	Fence  uint64 `json:"fence,omitempty"` // the fencing token, once the ticket is granted
 }
 
 var queuedResponse = response{http.StatusAccepted, mediaJSON, contenderJSON{}}

@@ -20,7 +20,7 @@ var tokenRoutes = []route{{
 }}
 
 type tokenJSON struct {
-	Token     string `json:"token"`
+	Token     string `json:"token"`               // the secret
 	EndMS     int64  `json:"end_ms"`              // expiry time in Unix milliseconds
 	Shortened bool   `json:"shortened,omitempty"` // the lifetime is shorter than requested
 }

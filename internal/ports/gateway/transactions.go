@@ -23,45 +23,45 @@ var transactionRoutes = []route{{
 // transactionJSON applies Then if all conditions in If hold, and Else otherwise. A condition is a
 // check or absent operation.
 type transactionJSON struct {
-	If   []operationJSON `json:"if"`
-	Then []operationJSON `json:"then"`
-	Else []operationJSON `json:"else"`
+	If   []operationJSON `json:"if"`   // conditions, each a `check` or `absent` operation
+	Then []operationJSON `json:"then"` // the operations to apply if all conditions hold
+	Else []operationJSON `json:"else"` // the operations to apply otherwise
 }
 
 // operationJSON is one operation: one of its fields is set.
 type operationJSON struct {
-	Create  *createJSON  `json:"create"`
-	Set     *setJSON     `json:"set"`
-	Delete  *deleteJSON  `json:"delete"`
-	Check   *guardJSON   `json:"check"`  // the node exists and satisfies the guards
-	Absent  *pathJSON    `json:"absent"` // there is no such node
-	Get     *pathJSON    `json:"get"`
-	Incr    *incrJSON    `json:"incr"`
-	Enqueue *enqueueJSON `json:"enqueue"`
+	Create  *createJSON  `json:"create"`  // create a node
+	Set     *setJSON     `json:"set"`     // replace a node's value
+	Delete  *deleteJSON  `json:"delete"`  // delete a node
+	Check   *guardJSON   `json:"check"`   // require that the node exists and satisfies the guards
+	Absent  *pathJSON    `json:"absent"`  // require that there is no such node
+	Get     *pathJSON    `json:"get"`     // read a node
+	Incr    *incrJSON    `json:"incr"`    // add to the number in a node, which is created if absent
+	Enqueue *enqueueJSON `json:"enqueue"` // add an item to a queue
 	// Put is always rejected, with an error that suggests an equivalent.
 	Put *setJSON `json:"put" api:"rejected"`
 }
 
 type pathJSON struct {
-	Path string `json:"path" api:"required"`
+	Path string `json:"path" api:"required"` // the node's path
 }
 
 // guardJSON is a node path with optional preconditions.
 type guardJSON struct {
 	pathJSON
-	Version *int64 `json:"version" api:"guard"`
-	Czxid   string `json:"czxid" api:"guard"`
-	Mzxid   string `json:"mzxid" api:"guard"`
+	Version *int64 `json:"version" api:"guard"` // only if the data has this version
+	Czxid   string `json:"czxid" api:"guard"`   // only if this transaction created the node
+	Mzxid   string `json:"mzxid" api:"guard"`   // only if this transaction last set the data
 }
 
 type createJSON struct {
 	pathJSON
 	valueJSON
-	Kind       string `json:"kind"`
-	TTL        string `json:"ttl"`
-	Sequential bool   `json:"sequential"`
-	Parents    bool   `json:"parents"`
-	IfAbsent   bool   `json:"if_absent"` // succeed without effect if the node exists
+	Kind       string `json:"kind"`       // `persistent` (default), `ephemeral`, `container` or `ttl`
+	TTL        string `json:"ttl"`        // a TTL node's lifetime after its last write, such as 10m
+	Sequential bool   `json:"sequential"` // append a sequence number to the name
+	Parents    bool   `json:"parents"`    // create missing parents
+	IfAbsent   bool   `json:"if_absent"`  // succeed without effect if the node exists
 }
 
 type setJSON struct {
@@ -72,12 +72,12 @@ type setJSON struct {
 // incrJSON adds to the number in a node, and creates it and its parents if it is absent.
 type incrJSON struct {
 	pathJSON
-	By *int64 `json:"by"` // defaults to 1
+	By *int64 `json:"by"` // the amount to add; the default is 1
 }
 
 type deleteJSON struct {
 	guardJSON
-	Recursive bool `json:"recursive"`
+	Recursive bool `json:"recursive"` // delete the whole subtree
 }
 
 // guards returns the guards of an operation.
@@ -169,7 +169,7 @@ type resultJSON struct {
 type transactionResultJSON struct {
 	Held    bool         `json:"held"`             // all conditions held
 	Failed  *int         `json:"failed,omitempty"` // index of the first condition that failed
-	Results []resultJSON `json:"results"`
+	Results []resultJSON `json:"results"`          // one result per operation
 }
 
 func postTransaction(r *request) error {

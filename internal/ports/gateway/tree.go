@@ -17,10 +17,10 @@ var treeRoutes = []route{{
 }}
 
 type treeJSON struct {
-	Path  string     `json:"path"`
-	Zxid  string     `json:"zxid"` // the snapshot that all pages are read from
-	Nodes []nodeJSON `json:"nodes"`
-	Next  string     `json:"next,omitempty"`
+	Path  string     `json:"path"`           // the root of the subtree
+	Zxid  string     `json:"zxid"`           // the snapshot that all pages are read from
+	Nodes []nodeJSON `json:"nodes"`          // one page of nodes
+	Next  string     `json:"next,omitempty"` // the cursor for the next page; absent on the last
 }
 
 func getTree(r *request) error {

@@ -14,22 +14,22 @@ var usageRoutes = []route{{
 }}
 
 type usageJSON struct {
-	Quotas  []quotaJSON   `json:"quotas"`
-	Traffic []trafficJSON `json:"traffic"` // oldest first
+	Quotas  []quotaJSON   `json:"quotas"`  // the quotas and their usage
+	Traffic []trafficJSON `json:"traffic"` // recent intervals, oldest first
 }
 
 // quotaJSON is a quota and its usage. Each limit is the hard limit if one is set, and otherwise the
 // soft limit.
 type quotaJSON struct {
-	Path  string            `json:"path"`
-	Nodes nodejson.Resource `json:"nodes"`
-	Bytes nodejson.Resource `json:"bytes"`
+	Path  string            `json:"path"`  // the root of the limited subtree
+	Nodes nodejson.Resource `json:"nodes"` // the node count, with the hard limit or else the soft one
+	Bytes nodejson.Resource `json:"bytes"` // the data size, with the hard limit or else the soft one
 }
 
 type trafficJSON struct {
-	IntervalMS int64 `json:"interval_ms"`
-	Requests   int64 `json:"requests"`
-	LatencyUS  int64 `json:"mean_latency_us"`
+	IntervalMS int64 `json:"interval_ms"`     // the length of the interval
+	Requests   int64 `json:"requests"`        // the number of requests in it
+	LatencyUS  int64 `json:"mean_latency_us"` // their mean latency in microseconds
 }
 
 func getUsage(r *request) error {

@@ -11,9 +11,9 @@ import (
 
 // valueJSON is a node's value in one of three encodings. If no field is set, the value is empty.
 type valueJSON struct {
-	Text   *string         `json:"text,omitempty"`
-	JSON   json.RawMessage `json:"json,omitempty"`
-	Base64 *string         `json:"base64,omitempty"`
+	Text   *string         `json:"text,omitempty"`   // the value as text
+	JSON   json.RawMessage `json:"json,omitempty"`   // the value as JSON
+	Base64 *string         `json:"base64,omitempty"` // the value in base64
 }
 
 // bytes returns the value.
@@ -53,9 +53,9 @@ func newValue(data []byte) (v valueJSON) {
 
 // nodeJSON is a node in JSON.
 type nodeJSON struct {
-	Path string `json:"path"`
+	Path string `json:"path"` // the node's path
 	valueJSON
-	Stat *nodejson.Stat `json:"stat,omitempty"`
+	Stat *nodejson.Stat `json:"stat,omitempty"` // the node's metadata
 }
 
 // setValue stores data in the encoding named by as: text, json or base64. If as is empty, it uses

@@ -26,10 +26,10 @@ var watchRoutes = []route{{
 
 // eventJSON is a change to a node, or a gap, which stands for changes that are lost or unreadable.
 type eventJSON struct {
-	Type string `json:"type"`
+	Type string `json:"type"` // the kind of change, such as `Created`, or `Gap`
 	nodeJSON
-	Zxid string `json:"zxid"`
-	From string `json:"from,omitempty"` // in a gap, the changes in (From, Zxid] are missing
+	Zxid string `json:"zxid"`           // the transaction that made the change
+	From string `json:"from,omitempty"` // set in a gap: the changes after `from`, up to and including `zxid`, are missing
 }
 
 // watchIdleEvery is how often a watch whose nodes do not change advances the zxid from which its
