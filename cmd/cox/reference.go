@@ -12,8 +12,9 @@ import (
 func init() {
 	var commands []reference.Command
 	for _, v := range allVerbs() {
+		name := "cox " + v.Name
 		c := reference.Command{
-			Name: "cox " + v.Name, Summary: v.summary, Usage: v.Usage(), Text: v.details,
+			Name: name, Summary: v.summary, Usage: name + " [OPTIONS]" + strings.TrimPrefix(v.Usage(), v.Name), Text: v.details,
 			Options: describeOptions(v.documentedOptions()),
 		}
 		if len(v.aliases) > 0 {

@@ -14,7 +14,8 @@ func init() {
 	app := newApp(nil)
 	reference.PrintAndExit(reference.Command{
 		Name: app.Name, Summary: app.Usage, Usage: "coxswain COMMAND [OPTIONS]",
-		Text: app.Description + "\n\nExit status: 0 on success or after an orderly stop, 1 on failure or if backups differ, and 2 on a usage error.",
+		Text:    app.Description + "\n\nExit status: 0 on success or after an orderly stop, 1 on failure or if backups differ, and 2 on a usage error.",
+		Options: describeFlags([]cli.Flag{cli.VersionFlag}),
 	}, describeCommands(app.Name, app.Commands))
 }
 
@@ -29,12 +30,17 @@ func describeCommands(parent string, commands []*cli.Command) (all []reference.C
 			described.Usage += " [OPTIONS]"
 		}
 		described.Usage = strings.TrimSpace(described.Usage + " " + c.ArgsUsage)
-		for _, f := range c.VisibleFlags() {
-			syntax, help, _ := strings.Cut(f.String(), "\n") // see help.go
-			described.Options = append(described.Options, reference.Option{Syntax: syntax, Help: help})
-		}
+		described.Options = describeFlags(c.VisibleFlags())
 		all = append(all, described)
 		all = append(all, describeCommands(name, c.Subcommands)...)
+	}
+	return all
+}
+
+func describeFlags(flags []cli.Flag) (all []reference.Option) {
+	for _, f := range flags {
+		syntax, help, _ := strings.Cut(f.String(), "\n") // see help.go
+		all = append(all, reference.Option{Syntax: syntax, Help: help})
 	}
 	return all
 }

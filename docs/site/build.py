@@ -14,6 +14,9 @@ from collections import Counter
 from pathlib import Path
 
 import openapi
+import search
+import transcripts
+from definitions import Definitions
 
 BUILD, SITE = Path("bin/_site/build"), Path("bin/site")
 PAGES = BUILD / "pages"
@@ -41,6 +44,11 @@ def location(file: Path) -> Path:
     """Return where the site has a file of the repository. Zensical ignores hidden directories."""
     name = PAGES.joinpath(*(part.lstrip(".") for part in file.parts))
     return name if file.suffix in (".md", ".png") else PAGES / "source" / f"{name.relative_to(PAGES)}.md"
+
+
+def url(page: Path) -> str:
+    """Return the address, within the site, of a file in PAGES."""
+    return str(page.relative_to(PAGES).with_suffix(".html"))
 
 
 def convert(page: Path, pending: list[Path]) -> str:
@@ -116,6 +124,7 @@ def generate_references() -> None:
         module = {"index": "coxswain", "testing": "coxswain/testing"}.get(page.stem, title(page))
         # TypeDoc links these notes to constructors, for which it writes no anchors.
         text = re.sub(r"#+ (Inherited from|Overrides)\n\n\[.*\n", "", page.read_text())
+        text = text.replace("```ts\n", "```{.ts .signature}\n")
         page.write_text(f"# {module}" + text[text.index("\n") :])
 
 
@@ -148,19 +157,23 @@ def api_pages(introduction: Path) -> list[Path]:
     return sorted(introduction.with_suffix("").glob("*.md"), key=title)
 
 
-def demote_api_in_search() -> None:
-    """Index only the names in the API references, and only as text.
+def mark_definitions() -> Definitions:
+    definitions = Definitions()
+    for page in sorted((PAGES / "docs").rglob("*.md")):
+        page.write_text(definitions.mark_rows(url(page), page.read_text()))
+    for page in REFERENCE / "cox.md", REFERENCE / "coxswain.md":
+        page.write_text(definitions.mark_flags(url(page), page.read_text()))
+    return definitions
 
-    Zensical ranks a match in a heading above any match in text, so thousands of API headings would
-    otherwise hide the manual.
-    """
-    file = SITE / "search.json"
-    index = json.loads(file.read_text())
-    for item in index["items"]:
-        if entry := re.fullmatch(r"docs/reference/(\w+)/.*#(.*)", item["location"]):
-            names = item["text"] if entry[2] == "constants-and-variables" else item["title"]
-            item |= {"title": "API reference", "text": f"{names} ({entry[1]})", "path": []}
-    file.write_text(json.dumps(index))
+
+def finish_html(definitions: Definitions) -> None:
+    for page in sorted(SITE.rglob("*.html")):
+        text = page.read_text()
+        if page.parent == SITE / "docs/reference/go":
+            text = definitions.move_go_anchors(str(page.relative_to(SITE)), page.stem, text)
+        elif not page.is_relative_to(SITE / "source"):
+            text = transcripts.mark(text)
+        page.write_text(text)
 
 
 def main() -> None:
@@ -170,12 +183,15 @@ def main() -> None:
     generate_references()
     for page in REFERENCE.glob("*.md"):
         write(page, "".join(f"\n- [{title(p)}]({p.relative_to(REFERENCE)})" for p in api_pages(page)))
+    definitions = mark_definitions()
+    shutil.copy("docs/site/site.css", PAGES)
     settings = Path("docs/site/mkdocs.yml").read_text()
     write(BUILD / "mkdocs.yml", f"{settings}nav: {json.dumps(navigation())}\n")
     if subprocess.call([sys.executable, "-m", "zensical", "build", "--strict"], cwd=BUILD):
         sys.exit(f"Zensical failed; the pages that it names are in {PAGES}")
     (BUILD / "site").rename(SITE)
-    demote_api_in_search()
+    finish_html(definitions)
+    search.extend(SITE, PAGES, definitions.found)
     print(f"To read the site, run: python3 -m http.server --bind 127.0.0.1 --directory {SITE}")
 
 

@@ -1,7 +1,9 @@
 # Zensical's settings. build.py appends the navigation, and runs Zensical in bin/_site/build.
 # Setting repo_url would make every page query the repository's API.
 site_name: coxswain
+site_url: https://coxswain-io.github.io/coxswain/ # for sitemap.xml
 docs_dir: pages
+extra_css: [site.css]
 use_directory_urls: false
 theme:
   font: false # the default fonts come from another host
@@ -24,9 +26,10 @@ plugins:
         python:
           paths: [../../../client/python]
           options:
-            extensions: [../../../docs/site/blocking.py]
+            extensions: [../../../docs/site/python_api.py]
             filters: ["!^_"]
             inherited_members: true
+            line_length: 72
             members_order: source
             merge_init_into_class: true
             separate_signature: true

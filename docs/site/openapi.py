@@ -19,7 +19,7 @@ def type_of(schema: Json) -> str:
         return "array of " + type_of(schema["items"])
     if "additionalProperties" in schema:
         return "map of " + type_of(schema["additionalProperties"])
-    return str(schema.get("format") or schema.get("type") or schema["description"])
+    return str(schema.get("format") or schema.get("type") or "any JSON value")
 
 
 def body_of(message: Json) -> str:
@@ -55,6 +55,7 @@ def render(document: Json) -> Iterator[str]:
         yield f"| `{name}` | {escape(header['description'])} |"
     yield "\n## Schemas"
     for name, schema in document["components"]["schemas"].items():
-        yield f"\n### {name} {{#{name}}}\n\n| Field | Type | Required |\n|---|---|---|"
+        yield f"\n### {name} {{#{name}}}\n\n| Field | Type | Description |\n|---|---|---|"
         for field, value in schema["properties"].items():
-            yield f"| `{field}` | {type_of(value)} | {'yes' * (field in schema['required'])} |"
+            about = escape(value["description"], quote=False) + " (required)" * (field in schema["required"])
+            yield f"| `{field}` | {type_of(value)} | {about} |"

@@ -76,11 +76,11 @@ func (c Command) writeRoff(b *strings.Builder) {
 
 func (c Command) writeMarkdown(b *strings.Builder) {
 	level := strings.Repeat("#", max(2, len(strings.Fields(c.Name))))
-	fmt.Fprintf(b, "\n%s %s\n\n%s\n\n```\n%s\n```\n", level, c.Name, markdown(sentence(c.Summary)), c.Usage)
-	c.blocks(
-		func(text string) { fmt.Fprintf(b, "\n%s\n", markdown(text)) },
-		func(text string) { fmt.Fprintf(b, "\n```\n%s\n```\n", text) },
-	)
+	// The blocks have no copy button, because they mix commands with placeholders and explanations.
+	example := func(text string) { fmt.Fprintf(b, "\n```{.text .no-copy}\n%s\n```\n", text) }
+	fmt.Fprintf(b, "\n%s %s\n\n%s\n", level, c.Name, markdown(sentence(c.Summary)))
+	fmt.Fprintf(b, "\n```{.text .no-copy .signature}\n%s\n```\n", c.Usage)
+	c.blocks(func(text string) { fmt.Fprintf(b, "\n%s\n", markdown(text)) }, example)
 	for _, o := range c.Options {
 		fmt.Fprintf(b, "\n`%s`\n:   %s\n", o.Syntax, markdown(o.Help))
 	}

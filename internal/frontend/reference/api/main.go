@@ -111,7 +111,7 @@ func (p *page) writePackage(dir string) {
 
 // members returns the names of a struct's fields or an interface's methods.
 func members(t *doc.Type) (names []string) {
-	ast.Inspect(t.Decl, func(n ast.Node) bool {
+	ast.Inspect(t.Decl.Specs[0].(*ast.TypeSpec).Type, func(n ast.Node) bool {
 		field, ok := n.(*ast.Field)
 		if ok {
 			for _, name := range field.Names {
@@ -126,7 +126,9 @@ func members(t *doc.Type) (names []string) {
 func (p *page) writeAnchors(prefix string, names []string) {
 	p.text.WriteString("\n<div>")
 	for _, name := range names {
-		fmt.Fprintf(&p.text, `<span id="%s%s"></span>`, prefix, name)
+		if token.IsExported(name) {
+			fmt.Fprintf(&p.text, `<span id="%s%s"></span>`, prefix, name)
+		}
 	}
 	p.text.WriteString("</div>\n")
 }
@@ -151,7 +153,11 @@ func (p *page) writeFuncs(level string, funcs []*doc.Func) {
 func (p *page) writeCode(node any) string {
 	var code strings.Builder
 	check(format.Node(&code, p.files, node))
-	fmt.Fprintf(&p.text, "\n```go\n%s\n```\n", &code)
+	kind := "go"
+	if _, ok := node.(*ast.FuncDecl); ok {
+		kind = "{.go .signature}" // wrapped rather than scrolled
+	}
+	fmt.Fprintf(&p.text, "\n```%s\n%s\n```\n", kind, &code)
 	return code.String() + "\n"
 }
 

@@ -12,15 +12,26 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
-	"github.com/chromedp/chromedp/kb"
 )
 
 // siteWidths are those of a desktop and a phone, in CSS pixels.
 var siteWidths = []int64{1280, 360}
 
-const siteDir = "../../../../bin/site"
+const (
+	checkout = "../../../../"
+	siteDir  = checkout + "bin/site"
+)
+
+// readSource returns the contents of a file, named relative to the repository's root.
+func readSource(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(checkout + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
 
 // serveSite serves the output of make site below a path, as a host of project pages does, and
 // returns its URL. A request for a missing file fails the test. So does a request to another
@@ -56,6 +67,18 @@ func evaluate[T any](p *tab, expression string) T {
 	return result
 }
 
+// layoutFaults lists the broken names, the cut-off signatures and the code under a copy button.
+const layoutFaults = `((all) => [
+	...all("td code").filter((e) => /^\w+$/.test(e.textContent) || e.id).filter((e) => {
+		const text = new Range();
+		text.selectNodeContents(e);
+		return text.getClientRects().length > 1;
+	}).map((e) => "broken name: " + e.textContent),
+	...all(":is(.signature, .doc-signature) code").filter((e) => e.scrollWidth > e.clientWidth).map((e) => "cut off: " + e.textContent),
+	...all(".md-code__nav").filter((e) => e.getBoundingClientRect().left < e.parentNode.querySelector("code").getBoundingClientRect().right)
+		.map((e) => "covered: " + e.parentNode.textContent),
+])((selector) => [...document.querySelectorAll(selector)])`
+
 // TestSitePages follows every link within the site, and checks each page at both widths.
 func TestSitePages(t *testing.T) {
 	site := serveSite(t, false)
@@ -77,11 +100,14 @@ func TestSitePages(t *testing.T) {
 			if excess := evaluate[int](p, `document.documentElement.scrollWidth - document.documentElement.clientWidth`); excess > 0 {
 				t.Errorf("%s is %d pixels too wide for a window of %d", page, excess, width)
 			}
+			for _, fault := range evaluate[[]string](p, layoutFaults) {
+				t.Errorf("%s at width %d: %s", page, width, fault)
+			}
 		}
 		found := evaluate[struct{ IDs, Links, Hints []string }](p, `({
 			IDs: [...document.querySelectorAll("[id]")].map(e => e.id),
 			Links: [...document.links].filter(e => e.origin == location.origin).map(e => decodeURI(e.href)),
-			Hints: [...document.querySelectorAll("link[href]")].map(e => e.href),
+			Hints: [...document.querySelectorAll("link[href]:not([rel=canonical])")].map(e => e.href),
 		})`)
 		for _, hint := range found.Hints { // the policy does not cover preconnect, for example
 			if !strings.HasPrefix(hint, site) {
@@ -114,54 +140,11 @@ func TestSitePages(t *testing.T) {
 			t.Errorf("the references lack %s", entry)
 		}
 	}
-	t.Logf("%d pages, %d link targets", len(pages), len(linkedFrom))
-}
-
-// searches are what an operator might type, with the pages that answer it. The first six are
-// quoted from error messages.
-var searches = []struct{ term, pages string }{
-	{"no quorum", "operations"},
-	{"their share of --memory-limit", "limits"},
-	{"quota exceeded", "limits"},
-	{"read-only standby", "limits standby"},
-	{"login failed", "limits security"},
-	{"no permission", "operations security"},
-	{"restore backup", "backup"},
-	{"certificate expired", "security alerts"},
-	{"replace a server", "cluster"},
-	{"failover", "standby"},
-}
-
-func TestSiteSearch(t *testing.T) {
-	// The search dialog is in a shadow root, whose changes tab.until does not see.
-	const (
-		root    = `[...document.body.children].find(e => e.shadowRoot)?.shadowRoot`
-		status  = root + `.querySelector("dialog[open] [role=status]")?.textContent`
-		results = `[...` + root + `.querySelectorAll("[role=option]")]`
-	)
-	site := serveSite(t, true)
-	for i, button := range []chromedp.CSS{".md-search__button", "[data-md-component=search-toggle]"} {
-		p := openURL(t, site)
-		await := func(condition string) {
-			t.Helper()
-			evaluate[bool](p, `(async () => { while (!(`+condition+`)) await new Promise(requestAnimationFrame); return true })()`)
-		}
-		p.do(chromedp.EmulateViewport(siteWidths[i], 800))
-		await(root)
-		p.clickOn(button)
-		for _, s := range searches {
-			await(status + ` === ""`) // the index is loaded, and the previous results are gone
-			if _, err := chromedp.Call(p.ctx, input.InsertText, input.InsertTextParams{Text: s.term}); err != nil {
-				p.fail(err)
-			}
-			await(results + `.length`)
-			first := evaluate[[]string](p, results+`.slice(0, 3).map(e => e.pathname.replace(/^.*?docs\/|\.html$/g, ""))`)
-			if !slices.ContainsFunc(strings.Fields(s.pages), func(page string) bool { return slices.Contains(first, page) }) {
-				t.Errorf("at width %d, %q finds %q first; want one of: %s", siteWidths[i], s.term, first, s.pages)
-			}
-			t.Logf("%q finds %q", s.term, first)
-			evaluate[bool](p, root+`.querySelector("input").select(), true`)
-			p.press(kb.Backspace)
+	sitemap := readSource(t, "bin/site/sitemap.xml")
+	for _, page := range pages {
+		if name := strings.TrimPrefix(page, site); strings.HasPrefix(name, "docs/") && path.Ext(name) == ".html" && !strings.Contains(sitemap, "/"+name+"</loc>") {
+			t.Errorf("sitemap.xml lacks %s", name)
 		}
 	}
+	t.Logf("%d pages, %d link targets", len(pages), len(linkedFrom))
 }

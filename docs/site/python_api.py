@@ -1,8 +1,4 @@
-"""A Griffe extension for the Python reference.
-
-The blocking client defines methods as in get = _simple(aio.Client.get). They would appear as
-attributes without a signature or a description.
-"""
+"""Griffe extensions for the Python reference."""
 
 import re
 
@@ -10,6 +6,11 @@ import griffe
 
 
 class WrappedMethods(griffe.Extension):  # type: ignore[misc]
+    """The blocking client defines methods as in get = _simple(aio.Client.get).
+
+    They would appear as attributes without a signature or a description.
+    """
+
     def on_package(self, *, pkg: griffe.Module, **_: object) -> None:
         for wrapper in pkg["_blocking"].classes.values():
             for name, member in [] if wrapper.is_alias else wrapper.attributes.items():
@@ -18,3 +19,11 @@ class WrappedMethods(griffe.Extension):  # type: ignore[misc]
                     method = griffe.Function(name, parameters=inner.parameters, returns=inner.returns)
                     method.docstring, method.lineno = inner.docstring, member.lineno
                     wrapper.set_member(name, method)
+
+
+class InternalConstructors(griffe.Extension):  # type: ignore[misc]
+    """Programs construct only a Client, and get holds, watches and the like from its methods."""
+
+    def on_class_members(self, *, cls: griffe.Class, **_: object) -> None:
+        if cls.name != "Client" and "__init__" in cls.members:
+            cls.del_member("__init__")

@@ -1,0 +1,73 @@
+//go:build site
+
+package browser
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+)
+
+// copyAll clicks every copy button of a page, and returns what each one copies.
+const copyAll = `[...document.querySelectorAll(".md-code__button[data-md-type=copy]")].map((button) => {
+	let copied;
+	document.execCommand = () => (copied = document.activeElement.value, true);
+	button.click();
+	return copied;
+})`
+
+func TestSiteCopiesOnlyCommands(t *testing.T) {
+	site := serveSite(t, false)
+	p := openURL(t, "about:blank")
+	transcripts := 0
+	for _, page := range []string{"tutorial", "shell", "shell-json", "http"} {
+		p.do(chromedp.Navigate(site + "docs/" + page + ".html"))
+		p.until(`document.querySelector(".md-code__button")`)
+		copied := evaluate[[]string](p, copyAll)
+		for _, block := range submatches("(?s)```(?:console|cox)\n(.*?)```", readSource(t, "docs/"+page+".md")) {
+			transcripts++
+			commands := strings.Join(submatches(`(?m)^(?:\$|>|cox>) (.*)`, block), "\n")
+			if !slices.Contains(copied, commands) {
+				t.Errorf("no button of %s copies just:\n%s", page, commands)
+			}
+			if out, err := exec.Command("bash", "-n", "-c", commands).CombinedOutput(); err != nil {
+				t.Errorf("bash rejects a block of %s: %s", page, out)
+			}
+		}
+	}
+	if transcripts == 0 {
+		t.Error("the pages have no transcripts")
+	}
+	// The help's examples have explanations next to the commands.
+	p.do(chromedp.Navigate(site + "docs/reference/cox.html"))
+	p.until(`document.querySelector(".md-code__button")`)
+	if copied := evaluate[[]string](p, copyAll); len(copied) != 1 {
+		t.Errorf("the reference of cox has %d copy buttons; want only that of its introduction", len(copied))
+	}
+}
+
+func TestSiteReferencesAreComplete(t *testing.T) {
+	site := serveSite(t, false)
+	p := openURL(t, "about:blank")
+	text := func(page, expression string) string {
+		p.do(chromedp.Navigate(site + "docs/reference/" + page))
+		return evaluate[string](p, expression)
+	}
+	const signatures = `[...document.querySelectorAll(".doc-class > .doc-signature")].map((e) => e.textContent).join("")`
+	for _, page := range []string{"coxswain", "coxswain.aio"} {
+		classes := submatches(`(?m)^(\w+)(?:\[.*\])?\(`, text("python/"+page+".html", signatures))
+		if !slices.Contains(classes, "Client") || slices.Contains(classes, "Hold") || slices.Contains(classes, "Watch") {
+			t.Errorf("%s shows the constructors of %v; want that of Client, and no internal ones", page, classes)
+		}
+	}
+	synopsis := text("cox.html", `document.querySelector("#cox-queue ~ .signature + .highlight").textContent`)
+	if !strings.Contains(synopsis, "move NAME ID|--all --to NAME") {
+		t.Errorf("the synopsis of cox queue lacks the flags of move:\n%s", synopsis)
+	}
+	if stat := text("http/routes.html", `document.querySelector("#Stat + *").textContent`); !strings.Contains(stat, "the transaction that created the node") {
+		t.Errorf("the schema Stat does not describe its fields:\n%s", stat)
+	}
+}
