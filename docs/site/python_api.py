@@ -27,3 +27,11 @@ class InternalConstructors(griffe.Extension):  # type: ignore[misc]
     def on_class_members(self, *, cls: griffe.Class, **_: object) -> None:
         if cls.name != "Client" and "__init__" in cls.members:
             cls.del_member("__init__")
+
+
+class TypeAliases(griffe.Extension):  # type: ignore[misc]
+    """The reference omits the values of attributes, but the value of State is its definition."""
+
+    def on_attribute_instance(self, *, attr: griffe.Attribute, **_: object) -> None:
+        if str(attr.value).startswith("Literal["):
+            attr.annotation = attr.value
