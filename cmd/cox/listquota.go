@@ -52,11 +52,11 @@ type quotaRecord struct {
 	Nodes limitRecord `json:"nodes"` // the node count
 	Bytes limitRecord `json:"bytes"` // the data size
 
-	Metadata limitRecord `json:"metadata,omitzero"`  // the allowance for long paths and ACLs
-	Sessions limitRecord `json:"sessions,omitzero"`  // the allowance for sessions and their unacknowledged results
-	Outcomes limitRecord `json:"outcomes,omitzero"`  // the allowance for the write outcomes of ended sessions
-	Keys     limitRecord `json:"keys,omitzero"`      // the allowance for idempotency keys
-	UserKeys limitRecord `json:"user_keys,omitzero"` // the allowance for one user's idempotency keys
+	Metadata limitRecord `json:"metadata,omitzero"`  // the bytes of long paths and ACLs
+	Sessions limitRecord `json:"sessions,omitzero"`  // the bytes of a namespace's sessions
+	Outcomes limitRecord `json:"outcomes,omitzero"`  // the bytes of its unacknowledged write outcomes
+	Keys     limitRecord `json:"keys,omitzero"`      // the bytes of its idempotency keys
+	UserKeys limitRecord `json:"user_keys,omitzero"` // the bytes of its busiest user's idempotency keys
 }
 
 // limitRecord is a quota limit and its usage. A limit of 0 means unlimited.
