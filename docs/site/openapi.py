@@ -31,7 +31,7 @@ def body_of(message: Json) -> str:
 
 def render(document: Json) -> Iterator[str]:
     """Yield the lines of the page."""
-    headers: dict[str, Json] = {}
+    headers: dict[str, dict[str, Json]] = {"Request": {}, "Response": {}}
     yield f"# HTTP routes\n\n{document['info']['description']}\n\n## Routes"
     for path, methods in document["paths"].items():
         for method, operation in methods.items():
@@ -43,16 +43,19 @@ def render(document: Json) -> Iterator[str]:
             for p in operation["parameters"]:
                 about = escape(p["description"]).replace("|", r"\|") + " (required)" * p["required"]
                 yield f"| `{p['name']}` | {p['in']} | {type_of(p['schema'])} | {about} |"
+                if p["in"] == "header":
+                    headers["Request"][p["name"]] = p
             yield ""
             if request := operation.get("requestBody"):
                 yield f"- **Request:** {escape(request['description'])}. {body_of(request)}"
             for status, response in operation["responses"].items():
-                headers |= response.get("headers", {})
+                headers["Response"] |= response.get("headers", {})
                 label = "Error" if status == "default" else status
                 yield f"- **{label}:** {escape(response['description'])}. {body_of(response)}"
-    yield "\n## Response headers\n\n| Header | Description |\n|---|---|"
-    for name, header in headers.items():
-        yield f"| `{name}` | {escape(header['description'])} |"
+    for direction, by_name in headers.items():
+        yield f"\n## {direction} headers\n\n| Header | Description |\n|---|---|"
+        for name, header in by_name.items():
+            yield f"| `{name}` | {escape(header['description'])} |"
     yield "\n## Schemas"
     for name, schema in document["components"]["schemas"].items():
         yield f"\n### {name} {{#{name}}}\n\n| Field | Type | Description |\n|---|---|---|"

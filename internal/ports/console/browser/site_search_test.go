@@ -74,6 +74,7 @@ var searches = []struct{ term, targets string }{
 	{"history-age", "settings#--history-age"},
 	{"$COXSWAIN_SERVERS", "connecting#COXSWAIN_SERVERS"},
 	{"coxswain_build", "metrics#coxswain_build_info"},
+	{"Coxswain-Hold", "reference/http/routes#Coxswain-Hold"},
 	{"NewLock", "reference/go/recipes#NewLock"},
 	{"client.consume", "reference/python/coxswain#coxswain.Client.consume"},
 	{"client.consume()", "reference/typescript/index#consume"},
