@@ -167,3 +167,28 @@ func TestRingReusesItsChunks(t *testing.T) {
 	r.Append(zxid+1, slices.Concat(changes, sets(chunkLen)), int64(zxid))
 	check(t, "the spare chunk is used once", r.chunks[1] != r.chunks[2], true)
 }
+
+func TestDepartureScanResumesBetweenTransactions(t *testing.T) {
+	tree, r := znode.NewTree(), NewRing(1<<20, 1000)
+	apply := func(zxid znode.Zxid, atMS int64, ops ...znode.Op) {
+		_, changes, err := tree.Apply(znode.Txn{Zxid: zxid, TimeMS: 5000, Owner: 1}, ops, nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.Append(zxid, changes, atMS)
+	}
+	create := func(path string, mode znode.Mode) znode.Op {
+		return znode.Op{Kind: znode.OpCreate, Path: path, Mode: mode}
+	}
+	remove := func(path string) znode.Op { return znode.Op{Kind: znode.OpDelete, Path: path} }
+	apply(1, 10, create("/a", znode.ModeEphemeral), create("/b", znode.ModeEphemeral), create("/p", znode.ModePersistent))
+	apply(2, 20, remove("/a"), remove("/p"), remove("/b"))
+	var scan DepartureScan
+	if found, more := scan.Step(r, 1); len(found) > 0 || !more {
+		t.Errorf("first step: %v, %t", found, more)
+	}
+	want := []Departure{{"/a", 1, 2, 20, 4990}, {"/b", 1, 2, 20, 4990}}
+	if found, more := scan.Step(r, 1); !slices.Equal(found, want) || more {
+		t.Errorf("second step: %v, %t", found, more)
+	}
+}

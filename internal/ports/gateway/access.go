@@ -18,7 +18,7 @@ var accessRoutes = []route{
 	},
 	{
 		method: "GET", path: "/v1/may/{path...}", summary: "get the caller's permissions (cdrwa) on a node, with the reason for each denial",
-		id: "getPermissions", answer: getPermissions, params: []param{staleParam},
+		id: "getPermissions", answer: getPermissions, params: []param{detailsParam, staleParam},
 		returns: []response{{http.StatusOK, mediaJSON, permissionsJSON{}}},
 	},
 	{
@@ -65,11 +65,24 @@ func (r *request) readableRoots() ([]string, error) {
 	return roots, nil
 }
 
+var detailsParam = param{"details", "also report which actions would be rejected, and who has access", booleanSchema}
+
 type permissionsJSON struct {
 	Path    string `json:"path"`
 	Allowed string `json:"allowed"`
 	// Why gives the reason for each denial, keyed by permission name.
 	Why map[string]string `json:"why,omitempty"`
+	// Refused gives the reason for each of the actions create, create_child, set, set_acl and delete
+	// that would be rejected. A delete includes the subtree.
+	Refused  map[string]string `json:"refused,omitzero"`
+	Audience *audienceJSON     `json:"audience,omitempty"` // absent if the caller may not read the node
+}
+
+// audienceJSON describes what gives access to a node, besides its ACL.
+type audienceJSON struct {
+	Open       bool     `json:"open"`            // everyone has access unless the node has an ACL
+	ACLIgnored bool     `json:"acl_ignored"`     // the node is in a namespace
+	Roles      []string `json:"roles,omitempty"` // for administrators: each grant that covers it, as "ROLE: GRANT"
 }
 
 func getPermissions(r *request) error {
@@ -91,6 +104,20 @@ func getPermissions(r *request) error {
 	}
 	if allowed != 0 {
 		answer.Allowed = allowed.String()
+	}
+	details, err := r.flag(detailsParam.name)
+	if err != nil {
+		return err
+	}
+	if details {
+		answer.Refused = r.nodeRefusals(r.node())
+	}
+	if details && allowed&access.Read != 0 {
+		a := r.shared.peer().Audience(r.absolute(r.node()))
+		answer.Audience = &audienceJSON{Open: a.Open, ACLIgnored: a.Namespaced}
+		for _, g := range a.Grants {
+			answer.Audience.Roles = append(answer.Audience.Roles, g.Role+": "+g.String())
+		}
 	}
 	return r.reply(http.StatusOK, answer)
 }

@@ -214,6 +214,24 @@ func (c *clients) share(ctx context.Context, who caller) (s *shared, release fun
 	return s, release, err
 }
 
+// writesIn reports whether who's writes are sent in session id.
+func (c *clients) writesIn(who caller, id client.SessionID) bool {
+	who.stale, who.uploads = false, false
+	k := c.keyOf(who)
+	c.mu.Lock()
+	s := c.open[k]
+	c.mu.Unlock()
+	if s == nil {
+		return false
+	}
+	select {
+	case <-s.opened:
+		return s.err == nil && s.client.Session().ID == id
+	default:
+		return false
+	}
+}
+
 // isAlone reports whether the client with key k serves both uploads and other requests.
 func (c *clients) isAlone(k key) bool {
 	c.mu.Lock()

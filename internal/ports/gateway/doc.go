@@ -6,9 +6,9 @@
 //
 // A gateway is a client of the server in its process, and sends reads and writes as native
 // requests. It bypasses the protocol in two ways. Through inprocess.Peer, it charges memory to the
-// server's budget, borrows node values without copying them, checks what a caller may see, and
-// opens a connection that has every permission. Through patience.Revoker, it stops the server from
-// submitting a write whose HTTP request was abandoned.
+// server's budget, borrows node values without copying them, checks what a caller may see or do,
+// finds when locks changed hands, and opens a connection that has every permission. Through
+// patience.Revoker, it stops the server from submitting a write whose HTTP request was abandoned.
 //
 // A caller is a login (by password, token or certificate) or an anonymous user, at one address. A
 // caller's requests share a pooled client, which is opened on demand and closed after two idle

@@ -19,6 +19,7 @@ var explainRoutes = []route{{
 	params: []param{
 		{"recursive", "cover the whole subtree and report deadlocks", booleanSchema},
 		{"unconfirmed", "with recursive, report wait cycles as deadlocks without watching them for 5 s", booleanSchema},
+		{"granted", "report when each holder stopped waiting", booleanSchema},
 		staleParam,
 	},
 	id: "explain", answer: getExplanation,
@@ -32,6 +33,7 @@ type deadlockJSON struct {
 type explanationsJSON struct {
 	Explanations []nodejson.Explanation `json:"explanations"`
 	Deadlocks    []deadlockJSON         `json:"deadlocks"`
+	Granted      map[string]grantedJSON `json:"granted,omitempty"` // by the path of each holder's node
 }
 
 // explanationBytes estimates the maximum size of the explain response for path.
@@ -57,6 +59,10 @@ func getExplanation(r *request) error {
 	if err != nil {
 		return err
 	}
+	granted, err := r.flag("granted")
+	if err != nil {
+		return err
+	}
 	if err := r.expect(explanationBytes(r.shared.peer(), r.absolute(r.node()))); err != nil {
 		return err
 	}
@@ -76,7 +82,10 @@ func getExplanation(r *request) error {
 	} else if cycles, err = deadlock.Confirm(r.ctx, r.client, found, answerMax); err != nil {
 		return err
 	}
-	answer := explanationsJSON{[]nodejson.Explanation{}, []deadlockJSON{}}
+	answer := explanationsJSON{Explanations: []nodejson.Explanation{}, Deadlocks: []deadlockJSON{}}
+	if granted {
+		answer.Granted = r.grantTimes(found)
+	}
 	for _, e := range found {
 		answer.Explanations = append(answer.Explanations, nodejson.NewExplanation(e))
 	}

@@ -65,9 +65,16 @@ type itemCountsJSON struct {
 	Failed   int64 `json:"failed"`
 	Blocked  int64 `json:"blocked"`
 	OldestMS int64 `json:"oldest_ms,omitempty"` // when the oldest ready item was added or retried
+
+	// FailedElsewhere counts the items that came here because they failed in another queue. They are
+	// also counted in their state, which is not failed.
+	FailedElsewhere int64 `json:"failed_elsewhere,omitempty"`
 }
 
 func (c *itemCountsJSON) add(item recipes.ItemInfo) {
+	if item.State != recipes.ItemFailed && item.From() != "" {
+		c.FailedElsewhere++
+	}
 	switch item.State {
 	case recipes.ItemReady:
 		c.Ready++
@@ -195,6 +202,7 @@ type itemsJSON struct {
 	Items   []listedItemJSON  `json:"items"`
 	Next    map[string]string `json:"next"`              // cursor for each state with more items
 	Partial bool              `json:"partial,omitempty"` // some items are missing because the caller may not read them
+	Actions []string          `json:"actions,omitempty"` // pause or resume, if the caller may request it
 }
 
 type listedItemJSON struct {
@@ -216,6 +224,7 @@ type listedItemJSON struct {
 	From        string              `json:"from,omitempty"` // in a failed queue: the queue in which it failed
 	Errors      []queueitem.Failure `json:"errors,omitempty"`
 	ScheduledMS int64               `json:"scheduled_ms,omitempty"` // the time for which a schedule added it
+	Actions     []string            `json:"actions,omitempty"`      // those of requeue, due and cancel that the caller may request
 }
 
 func newListedItem(i recipes.ItemInfo) listedItemJSON {
@@ -288,7 +297,9 @@ func getItems(r *request) error {
 			answer.Next[string(state)] = itemCursor(page[itemsPerState-1])
 		}
 		for _, item := range page {
-			answer.Items = append(answer.Items, newListedItem(item))
+			entry := newListedItem(item)
+			entry.Actions = r.itemActions(item)
+			answer.Items = append(answer.Items, entry)
 		}
 	}
 	if err := r.addPayloads(answer.Items); err != nil {
@@ -297,6 +308,7 @@ func getItems(r *request) error {
 	if answer.Paused, err = r.isPaused(path); err != nil {
 		return err
 	}
+	answer.Actions = r.queueActions(path, answer.Paused)
 	r.addFailures(answer.Items)
 	return r.reply(http.StatusOK, answer)
 }

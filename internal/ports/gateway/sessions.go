@@ -88,7 +88,8 @@ func (r *request) sessionID() (client.SessionID, error) {
 
 type sessionDetailJSON struct {
 	*nodejson.Session
-	Paths []string `json:"paths"` // the session's ephemeral nodes that the caller may read
+	Paths []string `json:"paths"`         // the session's ephemeral nodes that the caller may read
+	Own   bool     `json:"own,omitempty"` // the caller's requests to this server use the session, so they cannot terminate it
 }
 
 func getSession(r *request) error {
@@ -110,7 +111,8 @@ func getSession(r *request) error {
 		if err != nil {
 			return err
 		}
-		return r.reply(http.StatusOK, sessionDetailJSON{nodejson.NewSession(s), append([]string{}, paths[:min(len(paths), ephemeralsMax)]...)})
+		paths = append([]string{}, paths[:min(len(paths), ephemeralsMax)]...)
+		return r.reply(http.StatusOK, sessionDetailJSON{nodejson.NewSession(s), paths, r.gateway.clients.writesIn(r.caller, id)})
 	}
 	return problemOf(wire.CodeNoSession, "there is no session "+id.String()+" that you may see")
 }
