@@ -47,6 +47,7 @@ func New(config Config) *Console {
 	rand.Read(c.key[:]) // never returns an error
 	c.mux.Handle("GET /console/", pages())
 	c.mux.HandleFunc("GET /console/token", c.giveToken)
+	c.mux.HandleFunc("GET /console/login", c.giveUser)
 	c.mux.HandleFunc("POST /console/login", c.logIn)
 	c.mux.HandleFunc("POST /console/logout", c.logOut)
 	c.mux.HandleFunc("/v1/", c.ask)

@@ -1,7 +1,7 @@
 // Package console serves the web UI for browsing and editing a cluster.
 //
 //	browser ──▶ /console/        the page, embedded from the site directory
-//	        ──▶ /console/login   exchanges a user and password for an encrypted cookie
+//	        ──▶ /console/login   exchanges a user and password for a cookie
 //	        ──▶ /v1/…            the gateway, on behalf of the user in the cookie
 //
 // The page has no framework and no build step: browsers load the modules unchanged. It displays the
@@ -23,11 +23,13 @@
 //     Content-Security-Policy forbids one, and also any script or style from outside this package.
 //   - Every write carries a CSRF token, which only same-origin pages can read and which is valid
 //     for one user.
-//   - Scripts never keep a password. The browser stores it only in a cookie that only this process
-//     can decrypt, so a restart logs everyone out.
+//   - Scripts never keep a password. The cookie is a random key to a login in this process, so
+//     it is useless after a logout or a restart.
+//   - An action is offered only if the gateway reports that the server would accept it.
+//   - A write is conditional on what the page or dialog showed, so it never replaces anything else.
 //   - On an address that other machines can reach, all data requires a certificate or a login.
 //
 // # Concurrency
 //
-// A [Console] is an [http.Handler] that starts no goroutines and has no mutable state.
+// A [Console] is an [http.Handler] that starts no goroutines. A mutex guards its logins.
 package console

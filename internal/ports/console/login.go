@@ -158,6 +158,15 @@ func (c *Console) giveToken(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write([]byte(c.token(r))) // fails only if the client has disconnected
 }
 
+// giveUser responds with the user of the login cookie. The response is empty if there is none, as for
+// a user who is identified by a certificate and therefore cannot log out.
+func (c *Console) giveUser(w http.ResponseWriter, r *http.Request) {
+	l, _ := c.loginOf(r)
+	w.Header().Set("Content-Type", "text/plain")
+	w.Header().Set("Cache-Control", "no-store")
+	_, _ = w.Write([]byte(l.user)) // fails only if the client has disconnected
+}
+
 // certificateOf returns the verified certificate of a client, or nil.
 func certificateOf(r *http.Request) *x509.Certificate {
 	if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 {

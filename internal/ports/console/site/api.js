@@ -1,7 +1,8 @@
 // Requests to the service.
+import {fromBase64} from "./formats.js";
 import {follow, noteContact, noteQuorum, refresh, untilSilent} from "./live.js";
 import {scoped} from "./namespace.js";
-import {encodePath, setClock} from "./text.js";
+import {address, encodePath, setClock} from "./text.js";
 
 // Problem is an answer that is an error, in the words of the service.
 export class Problem extends Error {
@@ -79,9 +80,18 @@ export function noteLogin() {
 	logins.postMessage(null);
 }
 
-// call sends a request, and returns the answer: as JSON, or null if it has none. With raw it returns the text, in which
-// numbers keep their precision.
+/**
+ * Sends a request, and returns the response as JSON, or null if it has none. With raw it returns the
+ * text, in which numbers keep their precision.
+ * @param {string} method
+ * @param {string} resource
+ * @param {{path?: string, query?: object, body?: string | Uint8Array, headers?: object, signal?: AbortSignal, raw?: boolean}} options
+ */
 export async function call(method, resource, {path = "", query, body, headers: more, signal, raw} = {}) {
+	// The browser would resolve these names, and so send the request to another node.
+	if ((resource + path).split("/").some((name) => name === "." || name === "..")) {
+		throw new Problem(400, {detail: "A path cannot contain the names . or ..", code: "BadArguments"});
+	}
 	const url = "../v1/" + resource + encodePath(path) + scoped(query);
 	for (let first = true; ; first = false) {
 		const headers = {Accept: "application/json", ...more};
@@ -112,8 +122,40 @@ export const ignoring = (...codes) => (error) => {
 	if (!codes.includes(error.code)) throw error;
 };
 
-// allowed returns what the user may do with a node, as letters of cdrwa.
-export const allowed = async (path, signal) => (await get("may", {path, signal})).allowed;
+/**
+ * @typedef {"create" | "create_child" | "set" | "set_acl" | "delete"} Action
+ * @typedef {{can: (...actions: Action[]) => boolean, refused: Partial<Record<Action, string>>,
+ *   audience?: {open: boolean, acl_ignored: boolean, roles?: string[]}}} Permissions
+ */
+
+/**
+ * Asks the server which actions it would accept for a node. Pages do not derive that from grants,
+ * because it also depends on the subtree, reserved paths and standbys.
+ * @param {string} path
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<Permissions>}
+ */
+export async function permissions(path, signal) {
+	const {refused, audience} = await get("may", {path, query: {details: true}, signal});
+	return {refused, audience, can: (...actions) => actions.every((action) => !(action in refused))};
+}
+
+// readStat returns a node's stat.
+export const readStat = async (path, signal) => (await get("children", {path, query: {names: true, limit: 1}, signal})).stat;
+
+// readValue returns a node's data and stat.
+export async function readValue(path, signal) {
+	const {base64, stat} = await get("nodes", {path, query: {as: "base64"}, signal});
+	return {data: fromBase64(base64), stat};
+}
+
+// resolveShortName goes from the address #/queues/jobs to the queue that clients call jobs, which is
+// /queues/jobs, unless /jobs exists. It does the same for other pages that are named after a folder.
+export async function resolveShortName(page, path, signal) {
+	const full = `/${page}${path}`;
+	const [given, named] = await Promise.allSettled([readStat(path, signal), readStat(full, signal)]);
+	if (["NoNode", "NoAuth"].includes(given.reason?.code) && named.value && !signal.aborted) location.replace(address(page, full));
+}
 
 // readRoots returns ["/"], or the top nodes of a confined user's grants.
 export const readRoots = async (signal) => (await get("roots", {signal})).roots;

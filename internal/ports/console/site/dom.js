@@ -82,12 +82,39 @@ export function announce(text) {
 	document.getElementById("status").textContent = text;
 }
 
-// ask opens a dialog, and returns whether it was confirmed. act does what was asked for; if it fails, the dialog shows why and stays.
+let acting = false; // a dialog may take a moment to open
+
+// action returns a button that starts a change. It is hidden while the server cannot accept writes.
+// If start fails, for example while it reads what its dialog shows, the error is displayed.
+export function action(label, start, attributes = {}) {
+	const onclick = async () => {
+		if (acting) return;
+		acting = true;
+		try {
+			await start();
+		} catch (error) {
+			await ask({title: label + " failed", body: failure(error), dismiss: "Close"});
+		} finally {
+			acting = false;
+		}
+	};
+	return h("button", {...attributes, "data-writes": true, onclick}, label);
+}
+
+// Codes of a write whose condition no longer holds.
+const conflicts = ["Mismatch", "BadVersion", "HoldLost"];
+
+/**
+ * Opens a dialog, and returns whether it was confirmed. If act fails, the dialog stays and shows why.
+ * @param {{title: string, body: unknown, action?: string, act?: (fields: FormData) => unknown, danger?: boolean, dismiss?: string}} options
+ * @returns {Promise<boolean>}
+ */
 export function ask({title, body, action, act, danger, dismiss = "Cancel"}) {
 	const problem = h("p", {class: "error", role: "alert", hidden: true});
-	const confirm = h("button", {class: danger ? "danger" : "primary"}, action);
+	// The second half of a double click must not confirm what the first half has revealed.
+	const confirm = h("button", {class: danger ? "danger" : "primary", onclick: (event) => event.detail < 2}, action);
 	const form = h("form", {method: "dialog"}, h("h2", {id: "question"}, title), body, problem,
-		h("div", {class: "actions"}, h("button", {type: "button", onclick: () => dialog.close()}, dismiss), confirm));
+		h("div", {class: "actions"}, h("button", {type: "button", onclick: () => dialog.close()}, dismiss), action && confirm));
 	const dialog = h("dialog", {"aria-labelledby": "question"}, form);
 	return new Promise((resolve) => {
 		let done = false;
@@ -99,7 +126,8 @@ export function ask({title, body, action, act, danger, dismiss = "Cancel"}) {
 				done = true;
 				dialog.close();
 			} catch (error) {
-				problem.textContent = error.message;
+				problem.textContent = conflicts.includes(error.code)
+					? "Nothing was saved, because someone else has made a change. Cancel, and review it." : error.message;
 				problem.hidden = false;
 			}
 			confirm.disabled = false;

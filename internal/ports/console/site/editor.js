@@ -1,45 +1,49 @@
 import {diff} from "./diff.js";
-import {announce, h, patch} from "./dom.js";
+import {announce, h, patch, remark} from "./dom.js";
+import {drafts, findDraft} from "./drafts.js";
 import {editable, forms, indentJSON, isJSON, textOf} from "./formats.js";
-import {bytes, since} from "./text.js";
+import {bytes, plainLines, since} from "./text.js";
 
 const indentedMax = 1 << 18; // bytes: editors of browsers are slow with many lines
 
-const drafts = new Map(); // by path: what was typed and not saved, for those who look at another node meanwhile
-
-addEventListener("beforeunload", (event) => { if (drafts.size) event.preventDefault(); });
-
-// editor edits the value of a node or a configuration in one form, starting from the revision base:
-// {data, zxid, version, timeMS}. store(data, base, comment) must fail if base is no longer the latest
-// revision. The editor then shows the result of latest() too, and the next save replaces that one.
+// editor edits the value of a node or a configuration in one form, starting from the revision base,
+// or from a draft of it. store(data, base, comment) must fail if base is no longer the latest
+// revision. The editor then shows the result of latest() too, and offers to replace that one.
 // With reviewed, it previews the changes and asks for a comment. end is called after a save or discard.
 export function editor({noun, path, base, form, bytesMax = Infinity, reviewed = false, latest, store, end}) {
 	if (form === "json" && base.data.length > indentedMax) form = "text";
 	if (form !== "hex" && !editable(textOf(base.data))) form = "hex";
-	const key = noun + path;
-	const draft = drafts.get(key) ?? {form, base, text: forms[form].read(base.data), comment: ""};
+	const draft = findDraft(noun, path, base.czxid) ?? {noun, path, form, base, text: forms[form].read(base.data), comment: ""};
 	base = draft.base;
 	const original = base.data;
-	const {read, write} = forms[draft.form];
+	const shown = (data) => [forms[draft.form], forms.text, forms.hex].find((f) => f.fits(data)).read(data).replaceAll("\r\n", "\n");
+	const conflicted = () => base !== draft.base;
 	const text = h("textarea", {spellcheck: "false", "aria-label": "Your data as " + forms[draft.form].name, dir: draft.form === "text" ? "auto" : "ltr"});
 	text.value = draft.text;
+	const initial = shown(original), untouched = () => text.value === initial;
 	const yours = h("h3", {hidden: true}, "Yours");
-	const message = h("div", {role: "alert"}), theirs = h("div", {class: "theirs", hidden: true}), save = h("button", {class: "primary", onclick: submit}, "Save");
+	const message = h("div", {role: "alert"}, drafts.has(draft) && remark("This is your unsaved draft.")), theirs = h("div", {class: "theirs", hidden: true});
+	// After a conflict, neither a double click nor a repeated Ctrl+Enter may replace the other version.
+	const save = h("button", {class: "primary", onclick: (event) => event.detail > 1 && conflicted() || submit()}, "Save");
+	const hint = h("span", null, " · Ctrl+Enter saves");
 	const columns = h("div", {class: "versions"}, h("div", null, yours, text), theirs);
 	const preview = h("div"), comment = h("input", {name: "comment", autocomplete: "off", value: draft.comment});
-	const showChanges = () => reviewed && patch(preview, diff(read(base.data), draft.form === "json" && isJSON(text.value) ? indentJSON(text.value) : text.value));
+	const showChanges = () => (reviewed || conflicted()) && patch(preview, h("h2", null, conflicted() ? `Changes to version ${base.version}, if you save` : "Changes"),
+		diff(shown(base.data), reviewed && isJSON(text.value) ? indentJSON(text.value) : text.value));
 	text.oninput = comment.oninput = () => {
-		drafts.set(key, {...draft, text: text.value, comment: comment.value});
+		Object.assign(draft, {text: text.value, comment: comment.value});
+		if (untouched() && !comment.value) drafts.delete(draft);
+		else drafts.add(draft);
 		showChanges();
 	};
 	showChanges();
 	text.onkeydown = comment.onkeydown = (event) => {
-		if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) submit();
-		if (event.key === "Escape" && text.value === read(original)) finish();
+		if (event.key === "Enter" && (event.ctrlKey || event.metaKey) && !conflicted()) submit();
+		if (event.key === "Escape" && untouched()) finish();
 	};
 
 	function finish() {
-		drafts.delete(key);
+		drafts.delete(draft);
 		end();
 	}
 
@@ -50,10 +54,14 @@ export function editor({noun, path, base, form, bytesMax = Infinity, reviewed = 
 
 	async function submit() {
 		if (save.disabled) return;
+		if (untouched() && base.zxid && !conflicted() && !comment.value) {
+			announce("There were no changes to save");
+			return finish();
+		}
 		patch(message);
 		let data;
 		try {
-			data = write(text.value, original);
+			data = untouched() && !reviewed ? original : forms[draft.form].write(text.value, original);
 		} catch (error) {
 			return complain((draft.form === "json" ? "This is not valid JSON: " : "") + error.message);
 		}
@@ -65,42 +73,40 @@ export function editor({noun, path, base, form, bytesMax = Infinity, reviewed = 
 			return finish();
 		} catch (error) {
 			if (["Mismatch", "NodeExists"].includes(error.code)) await showTheirs();
-			else complain(error.code === "NoNode" ? `This ${noun} was deleted. Copy your text if you need it.` : error.message);
+			else complain(describe(error));
 		} finally {
 			save.disabled = false;
 		}
 	}
 
-	// showTheirs shows what somebody else has saved, with the lines that differ marked.
+	// showTheirs shows what somebody else has saved, and how it differs from what was edited.
 	async function showTheirs() {
 		let found;
 		try {
 			found = await latest();
 		} catch (error) {
-			return complain(error.message);
+			return complain(describe(error));
 		}
-		const {data, version, timeMS} = found, other = [forms[draft.form], forms.text, forms.hex].find((f) => f.fits(data)).read(data);
+		const {data, czxid, version, timeMS} = found;
 		patch(message, h("div", {class: "critical note"}, h("strong", null, `Not saved: this ${noun} was changed while you edited it.`),
-			h("p", null, `You edited version ${base.version}. The latest is version ${version}, saved `, since(timeMS, " ago"), ". Review the differences before overwriting it.")));
-		patch(theirs, h("h3", null, `Theirs, version ${version}`), h("pre", {tabindex: "0", "aria-label": "Their data"}, marked(other.split("\n"), text.value.split("\n"))));
+			h("p", null, draft.base.czxid && czxid !== draft.base.czxid ? (czxid ? "It was deleted and created again. " : "It was deleted. ") : "",
+				draft.base.zxid && `You edited version ${draft.base.version}. `, found.zxid && [`The latest is version ${version}, saved `, since(timeMS, " ago"), ". "], "Their changes:"),
+			diff(initial, shown(data))));
+		patch(theirs, h("h3", null, `Theirs, version ${version}`), h("pre", {tabindex: "0", "aria-label": "Their data"}, plainLines(shown(data))));
 		theirs.hidden = yours.hidden = false;
+		hint.hidden = true;
 		columns.classList.add("two");
 		base = found;
 		showChanges();
-		save.textContent = `Save over version ${version}`;
+		save.textContent = found.zxid ? `Save over version ${version}` : "Save";
 		text.focus();
 	}
 
+	const describe = (error) => (error.code === "NoNode" ? `This ${noun} was deleted. Copy your text if you need it.` : error.message);
+
 	return {
 		focus: () => text.focus(),
-		element: h("section", {"aria-label": "Editor", class: "editor"}, message, columns,
-			reviewed && [h("h2", null, "Changes"), preview, h("label", null, "Comment", comment)],
-			h("div", {class: "actions"}, save, h("button", {onclick: finish}, "Discard"), h("span", {class: "muted"}, forms[draft.form].name + " · Ctrl+Enter saves"))),
+		element: h("section", {"aria-label": "Editor", class: "editor"}, message, columns, preview, reviewed && h("label", null, "Comment", comment),
+			h("div", {class: "actions"}, save, h("button", {onclick: finish}, "Discard"), h("span", {class: "muted"}, forms[draft.form].name, hint))),
 	};
-}
-
-// marked returns lines, with those marked that are not in the others.
-function marked(lines, others) {
-	const known = new Set(others);
-	return lines.map((line) => [known.has(line) ? line : h("mark", null, line || " "), "\n"]);
 }

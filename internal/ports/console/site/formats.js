@@ -45,6 +45,8 @@ export function isJSON(text) {
 	}
 }
 
+const isOneLineJSON = (text) => isJSON(text) && !text.trim().includes("\n");
+
 const hex = Array.from({length: 256}, (_, i) => i.toString(16).padStart(2, "0"));
 
 // dumpLines writes bytes as 16 numbers a line, with their place before and the letters after them.
@@ -80,11 +82,11 @@ export const forms = {
 	json: {
 		name: "JSON",
 		fits: (data) => isJSON(textOf(data)),
-		read: (data) => indentJSON(textOf(data)),
+		read: (data) => (isOneLineJSON(textOf(data)) ? indentJSON(textOf(data)) : textOf(data)), // else it keeps its own layout
 		write: (text, old) => {
 			JSON.parse(text); // throws what is wrong, and where
-			const before = textOf(old), oneLine = isJSON(before) && !before.trim().includes("\n");
-			return new TextEncoder().encode(oneLine ? indentJSON(text, "") : endLines(text, old));
+			const before = textOf(old);
+			return new TextEncoder().encode(isOneLineJSON(before) ? indentJSON(text, "") + before.slice(before.trimEnd().length) : endLines(text, old));
 		},
 	},
 	hex: {

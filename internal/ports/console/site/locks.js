@@ -1,8 +1,8 @@
-import {allowed, call, get} from "./api.js";
-import {ask, failure, h, none, patch, remark, table} from "./dom.js";
+import {call, get, permissions, resolveShortName} from "./api.js";
+import {action, ask, failure, h, none, patch, remark, table} from "./dom.js";
 import {displayName, holdsKeys} from "./etcd.js";
 import {follow, freshness} from "./live.js";
-import {endClass, killSession, sessionLink} from "./sessions.js";
+import {endButton, sessionLink} from "./sessions.js";
 import {address, count, lasted, nameOf, nodeLink, parentOf, plain, since, user} from "./text.js";
 
 const rowsShown = 500, deadlocksShown = 20;
@@ -32,12 +32,27 @@ function confirmed(found, read) {
 	return confirmation.deadlocks.filter(({circle}) => circle.every(remains));
 }
 
-// readLocks returns what is held and waited for. partial means that some nodes were unreadable, and
-// suspected that a wait cycle may yet turn out to be a deadlock.
-export async function readLocks(signal) {
-	const read = (query) => get("explain", {path: "/", query: {recursive: true, ...query}, signal});
-	const found = await read({unconfirmed: true});
-	const deadlocks = confirmed(found, read), suspected = found.deadlocks.length > deadlocks.length;
+// readExplanations explains a node, and adds to each holder when it was granted.
+export async function readExplanations(path, query, signal) {
+	const found = await get("explain", {path, query: {granted: true, ...query}, signal});
+	for (const c of found.explanations.flatMap((e) => e.claims)) c.granted = found.granted?.[c.path];
+	return found;
+}
+
+// heldFor returns how long ago a holder stopped waiting, as a range if the server does not know exactly.
+export const heldFor = ({granted: {earliest_ms, latest_ms}}) => (earliest_ms === latest_ms ? since(latest_ms) : [since(latest_ms), " to ", since(earliest_ms)]);
+
+// readLocks returns what is held and waited for, and the deadlocks, or only those that involve lock.
+// partial means that some nodes were unreadable, and suspected that a wait cycle may yet turn out
+// to be a deadlock.
+export async function readLocks(signal, lock) {
+	const read = (query) => readExplanations("/", {recursive: true, ...query}, signal);
+	const found = await read({unconfirmed: true, granted: !lock});
+	const all = confirmed(found, read), suspected = found.deadlocks.length > all.length;
+	const deadlocks = all.filter(({circle}) => !lock || circle.some((c) => lockOf(c) === lock));
+	await Promise.all(deadlocks.slice(0, deadlocksShown).flatMap((d) => d.circle).map(async (c) => {
+		c.cancellable = noticesDeletion(c) && (await permissions(c.path, signal)).can("delete");
+	}));
 	const has = (purpose) => found.explanations.some((e) => e.purpose === purpose);
 	return {...found, deadlocks, suspected, partial: has("unreadable"), truncated: has("truncated")};
 }
@@ -52,7 +67,7 @@ export const lockLink = (path) => h("a", {href: address("locks", path), class: "
 export const contended = (explanations) => sorted(explanations).filter((e) => e.waiters.length && e.purpose !== "election");
 
 function sorted(explanations) {
-	const oldest = (claims) => claims.reduce((a, b) => (a && a.since_ms <= b.since_ms ? a : b), undefined);
+	const oldest = (claims) => claims.reduce((a, b) => (a && a.granted.latest_ms <= b.granted.latest_ms ? a : b), undefined);
 	const rank = (e) => (e.waiters.length && e.purpose !== "election" ? e.waiters[0].since_ms : Infinity);
 	return explanations.filter((e) => kinds[e.purpose] && (e.path !== "/" || e.claims.length)).map((e) => {
 		const waiters = e.claims.filter((c) => !c.holds).sort((a, b) => a.since_ms - b.since_ms);
@@ -93,7 +108,7 @@ function row(e) {
 	const waits = e.waiters.length > 0;
 	return {key: e.path, cells: [
 		lockLink(e.path), kinds[e.purpose],
-		e.purpose === "lease" ? h("span", {class: "muted"}, "expires in " + lasted(e.left_ms)) : holder(e), e.holder ? since(e.holder.since_ms) : none,
+		e.purpose === "lease" ? h("span", {class: "muted"}, "expires in " + lasted(e.left_ms)) : holder(e), e.holder ? heldFor(e.holder) : none,
 		waits ? count(e.waiters.length) : none, waits && e.purpose !== "election" ? since(e.waiters[0].since_ms) : none]};
 }
 
@@ -117,14 +132,28 @@ export function client(claim) {
 export const deadlockTitle = (circle) => "Deadlock: " + count(circle.length, "session waits for itself", "sessions wait for each other");
 
 // deadlockWaits links to the locks, because a holder's node disappears when its session is ended.
-export const deadlockWaits = (circle, action) => [
-	...circle.map((c) => h("div", null, client(c), " waits for ", lockLink(lockOf(c)), " ", action?.(c))),
-	h("div", null, `No lock has changed hands for ${stallMS / 1000} s. The threads of a process share its session, so one that is still working may yet release a lock.`)];
+// It prefers cancelling a wait. Unlike ending a session, that needs no right over another user, and
+// takes no lock from a client that may still be working.
+export const deadlockWaits = (circle) => [
+	...circle.map((c) => h("div", null, client(c), " waits for ", lockLink(lockOf(c)), " ", c.cancellable
+		? action("Cancel wait", () => cancelWait(c), {class: "inline"})
+		: !noticesDeletion(c) && isEndable(c) && endButton(c.session, "inline"))),
+	h("div", null, `No lock has changed hands for ${stallMS / 1000} s. The threads of a process share its session, so one that is still working may yet release a lock.`),
+	h("div", null, remedy(circle))];
+
+function remedy(circle) {
+	if (circle.some((c) => c.cancellable)) return "Cancelling one wait ends the deadlock.";
+	if (circle[0].lease) return "To end it, revoke one of these leases with etcdctl lease revoke.";
+	if (!circle.some(noticesDeletion)) return "To end it, end one of these sessions.";
+	return "To end it, someone who may delete nodes below one of these locks must cancel a wait.";
+}
+
+const isEndable = ({session, ended, hidden}) => Boolean(session) && !ended && !hidden;
 
 const kazooQueue = "-__lock__"; // follows the path of a semaphore
 
-// The waiters of etcd, WriteLock, and kazoo and Curator semaphores keep waiting if their node is deleted.
-const noticesDeletion = ({path, lease, permits}) => !lease && (permits ? nameOf(path).startsWith("wait-") : !nameOf(path).startsWith("x-"));
+// The waiters of etcd and of ZooKeeper libraries keep waiting, or queue again, if their node is deleted.
+const noticesDeletion = ({path, lease}) => !lease && /^(lock|read|candidate|wait)-\d+$/.test(nameOf(path));
 
 function lockOf({path, lease, permits}) {
 	if (lease) return path.replace(/[-0-9a-f]+$/, ""); // an etcd contender's key ends with its lease
@@ -133,23 +162,6 @@ function lockOf({path, lease, permits}) {
 }
 
 const deadlock = ({circle}) => h("div", {class: "critical note"}, h("strong", null, deadlockTitle(circle)), deadlockWaits(circle));
-
-// readDeadlocks returns the deadlocks that involve a lock, and marks the waits that the user may cancel.
-async function readDeadlocks(path, signal) {
-	const circles = ((await readLocks(signal)).deadlocks ?? []).map((d) => d.circle).filter((circle) => circle.some((c) => lockOf(c) === path));
-	for (const c of circles.flat()) c.cancellable = noticesDeletion(c) && (await allowed(parentOf(c.path), signal)).includes("d");
-	return circles;
-}
-
-// endableDeadlock offers to cancel a wait. Unlike ending a session, that needs no right over
-// another user, and takes no lock from a client that may still be working.
-const endableDeadlock = (circle) => h("div", {class: "critical note"}, h("strong", null, deadlockTitle(circle)),
-	deadlockWaits(circle, (c) => c.cancellable && h("button", {class: "inline", onclick: () => cancelWait(c)}, "Cancel wait")),
-	h("div", null, circle.some((c) => c.cancellable)
-		? "Cancelling one wait ends the deadlock."
-		: circle[0].lease ? "To end it, revoke one of these leases with etcdctl lease revoke."
-		: !circle.some(noticesDeletion) ? "To end it, end one of these sessions."
-		: "To end it, someone who may delete nodes below one of these locks must cancel a wait."));
 
 const cancelWait = (claim) => ask({
 	title: "Cancel this wait?", action: "Cancel wait", dismiss: "Keep waiting", danger: true,
@@ -166,10 +178,11 @@ function lock(main, path, signal) {
 	const view = h("div", null, remark("Reading…"));
 	main.append(h("p", null, h("a", {href: "#/locks"}, "Locks")), h("h1", {class: "path"}, user(lockName(path))), view);
 	document.title = plain(lockName(path)) + " · coxswain";
+	resolveShortName("locks", path, signal);
 	const load = async () => {
-		const [e] = (await get("explain", {path, signal})).explanations;
-		const deadlocks = e.claims.some((c) => !c.holds) && await readDeadlocks(path, signal).then(
-			(circles) => circles.map(endableDeadlock), (error) => remark("Deadlocks were not checked: " + error.message));
+		const [e] = (await readExplanations(path, {}, signal)).explanations;
+		const deadlocks = e.claims.some((c) => !c.holds) && await readLocks(signal, path).then(
+			(found) => found.deadlocks.map(deadlock), (error) => remark("Deadlocks were not checked: " + error.message));
 		return [h("div", null, deadlocks, warnings([e])), claims(e)];
 	};
 	follow(signal, load, (content, error) => patch(view, failure(error), content));
@@ -179,12 +192,12 @@ function lock(main, path, signal) {
 export function claims(e) {
 	if (e.purpose === "absent") return h("p", {class: "muted"}, "This node does not exist, so it has no holders or waiters.");
 	if (!e.claims.length) return h("p", {class: "muted"}, "No holders or waiters.");
-	return table("Holders and waiters", [["State"], ["Client"], ["Since", "number"], ["Session"], ["Label"], ["Fence", "number"], ["Node"], ["Action", "number action"]], e.claims.map((c) => ({
+	return table("Holders and waiters", [["State"], ["Client"], ["For", "number"], ["Session"], ["Label"], ["Fence", "number"], ["Node"], ["Action", "number action"]], e.claims.map((c) => ({
 		key: c.path, style: c.holds ? "holds" : "", cells: [
 			h("span", {class: c.holds ? "strong" : "muted"}, c.holds ? {election: "leads", members: "member"}[e.purpose] ?? "holds" : "waits", c.permits ? ` (${count(c.permits, "permit")})` : c.shared && e.purpose === "lock" ? " (shared)" : ""),
-			client(c), since(c.since_ms), alive(c), label(c), String(c.fence),
+			client(c), c.holds ? heldFor(c) : since(c.since_ms), alive(c), label(c), String(c.fence),
 			nodeLink(c.path, displayName(parentOf(c.path), nameOf(c.path))),
-			c.session && !c.ended && h("button", {class: "quiet " + endClass(c.session), onclick: () => killSession(c.session)}, "End session")],
+			isEndable(c) && endButton(c.session, "quiet")],
 	})));
 }
 

@@ -1,11 +1,13 @@
 import {exchange, noteLogin} from "./api.js";
-import {ask, h} from "./dom.js";
+import {ask, failure, h} from "./dom.js";
+import {drafts} from "./drafts.js";
+import {count} from "./text.js";
 
 let asking = false;
 
 const field = (label, attributes) => h("label", null, label, h("input", {required: true, ...attributes}));
 
-// logIn asks for a user and a password, and calls then when the server has accepted them. The browser keeps a sealed cookie that scripts
+// logIn asks for a user and a password, and calls then when the server has accepted them. The browser keeps a cookie that scripts
 // cannot read.
 export async function logIn(then) {
 	if (asking) return;
@@ -26,8 +28,26 @@ export async function logIn(then) {
 	}
 }
 
-export async function logOut() {
-	await fetch("logout", {method: "POST"});
+// hasLogin reports whether the user can log out. One who is identified by a certificate cannot.
+export const hasLogin = async () => Boolean((await exchange("login")).text);
+
+// forget removes all that the previous user has seen or typed.
+export function forget() {
+	drafts.clear();
 	history.replaceState(null, "", location.pathname + location.hash); // the next user may have another namespace
-	location.reload(); // nothing of what was shown stays
+	location.reload();
+}
+
+const logouts = new BroadcastChannel("logout");
+logouts.onmessage = forget;
+
+// logOut ends the login of all tabs, which share the cookie.
+export async function logOut() {
+	const end = async () => {
+		await exchange("logout", {method: "POST"});
+		logouts.postMessage(null);
+		forget();
+	};
+	if (!drafts.size) return end().catch((error) => ask({title: "You are still logged in", body: failure(error), dismiss: "Close"}));
+	await ask({title: "Log out?", body: h("p", null, `This discards ${count(drafts.size, "unsaved draft")}.`), action: "Log out", danger: true, act: end});
 }

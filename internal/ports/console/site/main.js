@@ -3,7 +3,7 @@ import {get, watchServer} from "./api.js";
 import {configs} from "./configs.js";
 import {h, patch} from "./dom.js";
 import {follow, refresh} from "./live.js";
-import {logIn, logOut} from "./login.js";
+import {forget, hasLogin, logIn, logOut} from "./login.js";
 import {locks} from "./locks.js";
 import {namespaceMenu, selectDefault} from "./namespace.js";
 import {nodes} from "./nodes.js";
@@ -18,6 +18,7 @@ const pages = {"": ["Overview", overview], nodes: ["Nodes", nodes], locks: ["Loc
 
 const main = document.getElementById("main");
 let shown; // the current page
+let lastUser; // whose data and drafts the page holds
 let asked = false; // to log in: pages that ask for data again and again do so once
 
 function parse(hash) {
@@ -59,18 +60,21 @@ async function readUser() {
 	const query = {namespace: ""};
 	const who = await get("whoami", {query});
 	const listed = (await get("namespaces", {query})).namespaces ?? [];
-	return {who, names: [...new Set([...listed.map((n) => n.name), ...who.namespaces ?? []])]};
+	return {who, loggedIn: Boolean(who.user) && await hasLogin(), names: [...new Set([...listed.map((n) => n.name), ...who.namespaces ?? []])]};
 }
 
 // showUser shows who is logged in, and how to change that.
-function showUser({who, names} = {who: {}, names: []}) {
+function showUser({who, loggedIn, names} = {who: {}, names: []}) {
+	if (who.user && lastUser && who.user !== lastUser) return forget();
+	lastUser = who.user ?? lastUser;
 	if (who.user && asked) return restart(); // another tab has logged in
 	if (!who.administrator && selectDefault(names)) return restart();
 	document.body.dataset.user = who.user ?? "";
-	document.body.classList.toggle("administers", who.administrator || who.login_required === false);
-	patch(document.getElementById("who"), namespaceMenu(names), who.user
-		? [h("span", {title: who.administrator ? "an administrator" : null}, user(who.user)), h("button", {class: "quiet", onclick: logOut}, "Log out")]
-		: h("button", {class: "quiet", onclick: () => logIn(restart)}, "Log in"));
+	document.body.classList.toggle("administers", Boolean(who.administrator));
+	document.body.classList.toggle("open", who.login_required === false);
+	patch(document.getElementById("who"), namespaceMenu(names),
+		who.user && h("span", {title: who.administrator ? "an administrator" : null}, user(who.user)),
+		h("button", {class: "quiet", onclick: loggedIn ? logOut : () => logIn(restart)}, loggedIn ? "Log out" : "Log in"));
 }
 
 function restart() {

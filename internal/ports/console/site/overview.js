@@ -3,7 +3,7 @@ import {trafficCharts} from "./charts.js";
 import {announce, h, none, patch, remark, table} from "./dom.js";
 import {limitFindings, namespaceTable, quotaFindings, readServices, serviceFindings} from "./findings.js";
 import {follow, freshness, pauseUsualMaxMS} from "./live.js";
-import {client, contended, deadlockTitle, deadlockWaits, lockLink, readLocks, stallMS} from "./locks.js";
+import {client, contended, deadlockTitle, deadlockWaits, heldFor, lockLink, readLocks, stallMS} from "./locks.js";
 import {queueFindings} from "./queues.js";
 import {bytes, count, sentence, since, user} from "./text.js";
 
@@ -19,7 +19,7 @@ const sources = {
 	cluster: (signal) => get("cluster", {signal}),
 	locks: readLocks,
 	services: readServices,
-	queues: (signal) => get("queues", {signal}),
+	queues: (signal) => get("queues", {signal}).then(({queues, partial}) => ({queues, partial: partial || queues.some((q) => !q.counts)})),
 	quotas: (signal) => get("usage", {signal}),
 	namespaces: (signal) => get("namespaces", {signal}),
 };
@@ -94,7 +94,7 @@ function longestWaits(found) {
 		waited.length > all.length && h("a", {href: "#/locks", class: "count"}, `${all.length} of ${count(waited.length)}`)), all.length
 		? table("Longest waits", [["Lock or semaphore"], ["Held by"], ["Held for", "number"], ["Waiting", "number"], ["Longest wait", "number"]], all.map((e) => ({
 			key: e.path, cells: [lockLink(e.path),
-				e.holder ? client(e.holder) : "nobody", e.holder ? since(e.holder.since_ms) : none,
+				e.holder ? client(e.holder) : "nobody", e.holder ? heldFor(e.holder) : none,
 				count(e.waiters.length), since(e.waiters[0].since_ms)],
 		})))
 		: h("p", {class: "muted"}, found.partial

@@ -1,21 +1,22 @@
 // @ts-check
 // The gateway interprets a queue's nodes, so nothing here depends on their layout.
-import {allowed, call, get, ignoring} from "./api.js";
-import {ask, failure, h, none, patch, remark, table} from "./dom.js";
+import {call, get, ignoring, resolveShortName} from "./api.js";
+import {action, ask, failure, h, none, patch, remark, table} from "./dom.js";
 import {follow} from "./live.js";
 import {sessionLink} from "./sessions.js";
-import {address, bytes, count, nodeLink, plain, since, until, user} from "./text.js";
+import {address, bytes, count, nodeLink, plain, plainLines, since, until, user} from "./text.js";
 
 /**
  * @typedef {"failed" | "claimed" | "blocked" | "ready" | "delayed"} State
- * @typedef {Record<State, number> & {oldest_ms?: number}} Counts
+ * @typedef {Record<State, number> & {oldest_ms?: number, failed_elsewhere?: number}} Counts
  * @typedef {{queue: string, length: number, consumers: number, counts?: Counts, unreadable?: boolean, paused?: boolean,
  *   schedules?: Schedule[]}} Summary
  * @typedef {{name: string, cron: string, zone: string, next_ms: number, overdue: boolean}} Schedule
  * @typedef {{id: string, name: string, path: string, czxid: string, state: State, priority: number, attempts: number, added_ms: number,
  *   due_ms?: number, claimed_ms?: number, session?: string, bytes: number, text?: string, base64?: string,
- *   from?: string, errors?: {attempt: number, time_ms: number, error: string}[]}} Item
- * @typedef {{counts: Counts, items: Item[], next: Partial<Record<State, string>>, partial?: boolean, paused?: boolean}} Page
+ *   actions?: string[], from?: string, errors?: {attempt: number, time_ms: number, error: string}[]}} Item
+ * @typedef {{counts: Counts, items: Item[], next: Partial<Record<State, string>>, partial?: boolean, paused?: boolean,
+ *   actions?: string[]}} Page
  */
 
 /** @type {[State, string][]} */
@@ -29,20 +30,23 @@ const resource = (queue, ...names) => ["queues", queue, ...names].map(encodeURIC
 /** @type {(queue: string) => unknown} */
 const queueLink = (queue) => h("a", {href: address("queues", queue), class: "path"}, user(queue));
 
+/** @type {(counts?: Counts) => number} Jobs in a failed queue are also counted in their state there. */
+const failedJobs = (counts) => (counts?.failed ?? 0) + (counts?.failed_elsewhere ?? 0);
+
 /**
  * Returns the overview's findings for a queue.
  * @param {Summary} summary
  * @returns {import("./findings.js").Finding[]}
  */
 export const queueFindings = ({queue, counts, schedules}) => [
-	...(counts?.failed ? [{key: "failed " + queue, what: [queueLink(queue), " has ", count(counts.failed, "failed job")],
+	...(failedJobs(counts) ? [{key: "failed " + queue, what: [queueLink(queue), " has ", count(failedJobs(counts), "failed job")],
 		detail: "Open the queue to see the errors, and retry or remove the jobs."}] : []),
 	...(schedules ?? []).filter((s) => s.overdue).map((s) => ({key: `overdue ${queue} ${s.name}`,
 		what: ["Schedule ", user(s.name), " of ", queueLink(queue), " is overdue"], detail: "Start a worker for the queue, or check its quota."})),
 ].map((finding) => ({...finding, severity: "warning"}));
 
 /** @type {(counts?: Counts) => unknown} */
-const oldestWait = (counts) => (counts?.oldest_ms ? since(counts.oldest_ms) : none);
+const oldestReady = (counts) => (counts?.oldest_ms ? ["queued ", since(counts.oldest_ms, " ago")] : none);
 
 /**
  * Shows all queues, or the queue at the route's path.
@@ -54,7 +58,10 @@ export function queues(main, {path, query}, signal) {
 	const view = h("div", null, remark("Reading…")), listing = path === "/";
 	if (listing) main.append(h("h1", null, "Queues"), view);
 	else main.append(h("p", null, h("a", {href: "#/queues"}, "Queues")), h("h1", {class: "path"}, user(path)), view);
-	if (!listing) document.title = plain(path) + " · coxswain";
+	if (!listing) {
+		document.title = plain(path) + " · coxswain";
+		resolveShortName("queues", path, signal);
+	}
 	follow(signal, () => (listing ? queueList(signal) : itemList(path, query, signal)), (content, error) => patch(view, failure(error), content));
 }
 
@@ -62,7 +69,7 @@ export function queues(main, {path, query}, signal) {
 async function queueList(signal) {
 	/** @type {{queues: Summary[], partial?: boolean}} */
 	const {queues, partial} = await get("queues", {signal});
-	const columns = [["Queue"], ...["Items", "Ready", "Claimed", "Delayed", "Failed", "Oldest wait", "Idle consumers"].map((name) => [name, "number"])];
+	const columns = [["Queue"], ...["Items", "Ready", "Claimed", "Delayed", "Failed", "Oldest ready", "Idle consumers"].map((name) => [name, "number"])];
 	return [
 		queues.length > 0 && table("Queues", columns, queues.map(queueRow)),
 		partial ? remark("This list may be incomplete: some nodes are unreadable, or there are too many.")
@@ -74,8 +81,8 @@ async function queueList(signal) {
 function queueRow({queue, length, consumers, counts, unreadable, paused}) {
 	const link = [queueLink(queue), paused && h("span", {class: "muted"}, " paused")];
 	if (unreadable) return {key: queue, cells: [link, "not visible to you", none, none, none, none, none, none]};
-	const byState = counts ? [counts.ready, counts.claimed, counts.delayed, counts.failed].map((n) => count(n)) : ["open to count", none, none, none];
-	return {key: queue, cells: [link, count(length), ...byState, oldestWait(counts), count(consumers)]};
+	const byState = counts ? [counts.ready, counts.claimed, counts.delayed, failedJobs(counts)].map((n) => count(n)) : ["open to count", none, none, none];
+	return {key: queue, cells: [link, count(length), ...byState, oldestReady(counts), count(consumers)]};
 }
 
 /**
@@ -84,17 +91,19 @@ function queueRow({queue, length, consumers, counts, unreadable, paused}) {
  * @param {AbortSignal} signal
  */
 async function itemList(queue, query, signal) {
-	/** @type {[Page, {schedules: Schedule[]} | undefined, string]} */
-	const [{counts, items, next, partial, paused}, listed, rights] = await Promise.all([
+	/** @type {[Page, {schedules: Schedule[]} | undefined]} */
+	const [{counts, items, next, partial, paused, actions: offered = []}, listed] = await Promise.all([
 		get(resource(queue, "items"), {query: {after: query.get("after") ?? ""}, signal}),
-		get(resource(queue, "schedules"), {signal}).catch(ignoring("NoAuth")), allowed(queue, signal)]);
-	const operable = items.length > 0 && (await allowed(items[0].path, signal)).includes("d");
+		get(resource(queue, "schedules"), {signal}).catch(ignoring("NoAuth"))]);
+	if (!items.length && !partial && !paused && !listed?.schedules.length && !query.has("after")) {
+		return [remark("There are no items or schedules at this path."), pauseControl(queue, false, offered)];
+	}
 	const facts = [["Ready", count(counts.ready)], ["Claimed", count(counts.claimed)], ["Delayed", count(counts.delayed)],
-		["Failed", count(counts.failed)], ["Oldest wait", oldestWait(counts)]];
-	const columns = [["Item"], ["State", "wide"], ["Attempts", "number"], ["Priority", "number"], ["Age", "number"], ["Action", "number action wide"]];
+		["Failed", count(failedJobs(counts))], ["Oldest ready", oldestReady(counts)]];
+	const columns = [["Item"], ["State", "wide"], ["Attempts", "number"], ["Priority", "number"], ["Queued", "number"], ["Action", "number action wide"]];
 	return [
 		h("dl", {class: "facts"}, facts.map(([name, value]) => h("div", null, h("dt", null, name), h("dd", null, value)))),
-		pauseControl(queue, Boolean(paused), rights.includes("c") && rights.includes("d")),
+		pauseControl(queue, Boolean(paused), offered),
 		listed ? scheduleTable(listed.schedules) : remark("The schedules are not visible to you."),
 		partial && remark("Only the items that you may read are counted and listed."),
 		query.has("state") && h("p", null, h("a", {href: address("queues", queue)}, "First page")),
@@ -103,22 +112,22 @@ async function itemList(queue, query, signal) {
 			return h("section", {"data-key": state, class: "items"},
 				h("h2", null, title, shown.length < counts[state] && h("span", {class: "muted count"}, `${shown.length} of ${count(counts[state])}`),
 					after && h("a", {class: "count", href: address("queues", queue, "?" + new URLSearchParams({state, after}))}, "Next page")),
-				table(title + " items", columns, shown.map((item) => ({key: item.name, cells: [
-					[h("div", null, idLink(item)), preview(item), errorList(item)], describe(item), count(item.attempts), String(item.priority), since(item.added_ms), operable ? actions(queue, item) : ""]}))),
+				table(title + " items", state === "failed" ? columns.with(4, ["Failed", "number"]) : columns, shown.map((item) => ({key: item.name, cells: [
+					[h("div", null, idLink(item)), preview(item), errorList(item)], describe(item), attempts(item), String(item.priority), since(item.added_ms, " ago"), actions(queue, item)]}))),
 				state === "ready" && !after && counts.ready > readyListedMax && remark(`Only the next ${count(readyListedMax)} ready items are listed.`));
 		}),
 	];
 }
 
-/** @type {(queue: string, paused: boolean, operable: boolean) => unknown} */
-function pauseControl(queue, paused, operable) {
-	const action = paused ? "Resume" : "Pause";
+/** @type {(queue: string, paused: boolean, offered: string[]) => unknown} */
+function pauseControl(queue, paused, offered) {
+	const label = paused ? "Resume" : "Pause";
 	const toggle = () => ask({
-		title: action + " this queue?", action, danger: !paused,
+		title: label + " this queue?", action: label, danger: !paused,
 		body: h("p", null, paused ? "Workers take jobs again." : "Running jobs finish, but workers take no others. Jobs can still be added."),
 		act: () => call(paused ? "DELETE" : "PUT", resource(queue, "pause")),
 	});
-	return h("p", {"data-key": "pause"}, paused && h("span", {class: "strong"}, "This queue is paused. "), operable && h("button", {onclick: toggle}, action));
+	return h("p", {"data-key": "pause"}, paused && h("span", {class: "strong"}, "This queue is paused. "), offered.includes(label.toLowerCase()) && action(label, toggle));
 }
 
 /** @type {(schedules: Schedule[]) => unknown} */
@@ -143,19 +152,22 @@ function preview(item) {
 	return h("div", {class: "path"}, user(text.length > previewLength ? text.slice(0, previewLength) + "…" : text));
 }
 
+/** @type {(item: Item) => string} A job's count starts over in a failed queue, but its errors are numbered. */
+const attempts = ({attempts, from, errors}) => (from && !attempts ? String(errors?.at(-1)?.attempt ?? none) : count(attempts));
+
 /** @param {Item} item */
 function describe(item) {
 	if (item.state === "delayed") return ["due in ", until(item.due_ms)];
 	if (item.state === "claimed") return ["claimed by ", sessionLink(item.session), " for ", since(item.claimed_ms)];
 	if (item.state === "failed") return h("span", {class: "bad"}, "failed");
-	return item.state === "ready" ? ["ready", item.from && [", from ", queueLink(item.from)]] : h("span", {class: "bad"}, "blocked by a child node");
+	return item.state === "ready" ? ["ready", item.from && [", after failing in ", queueLink(item.from)]] : h("span", {class: "bad"}, "blocked by a child node");
 }
 
 /** @type {(queue: string, item: Item) => unknown} */
 function actions(queue, item) {
 	/** @param {string} effect */
 	const body = (effect) => [h("p", null, idLink(item)),
-		h("pre", {tabindex: "0", "aria-label": "Payload"}, payload(item).replace(/[^\n]+/g, plain)), h("p", null, effect)];
+		h("pre", {tabindex: "0", "aria-label": "Payload"}, plainLines(payload(item))), h("p", null, effect)];
 	const makeDue = () => ask({
 		title: "Make this item due?", action: "Make due", danger: false, body: body("A consumer can take it at once."),
 		act: () => call("POST", resource(queue, "items", item.name, "due")),
@@ -165,14 +177,13 @@ function actions(queue, item) {
 		title: "Retry this job?", action: "Retry", danger: false, body: body(`It keeps its ID, and gets new attempts in ${plain(item.state === "failed" ? queue : item.from ?? queue)}.`),
 		act: () => call("POST", resource(queue, "requeue"), identified),
 	});
-	const guard = {path: "", body: JSON.stringify({id: item.name, czxid: item.czxid})};
+	const guard = {path: "", body: JSON.stringify({id: item.name, czxid: item.czxid, text: item.text, base64: item.base64})};
 	const remove = () => ask({
 		title: "Remove this item?", action: "Remove item", dismiss: "Keep item", danger: true,
 		body: body("It is removed from the queue and cannot be restored."),
 		act: () => call("POST", resource(queue, "cancel"), guard),
 	});
-	return item.state === "claimed" ? "" : [
-		(item.state === "failed" || item.from) && h("button", {class: "inline", onclick: retry}, "Retry"),
-		item.state === "delayed" && h("button", {class: "inline", onclick: makeDue}, "Make due"),
-		h("button", {class: "inline", onclick: remove}, "Remove")];
+	/** @type {Record<string, [string, () => unknown]>} */
+	const buttons = {requeue: ["Retry", retry], due: ["Make due", makeDue], cancel: ["Remove", remove]};
+	return item.actions?.map((name) => action(...buttons[name], {class: "inline"})) ?? "";
 }

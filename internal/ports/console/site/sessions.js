@@ -1,23 +1,44 @@
 import {call, get} from "./api.js";
-import {ask, h, none, patch, table} from "./dom.js";
+import {action, ask, h, none, patch, remark, table} from "./dom.js";
 import {follow} from "./live.js";
-import {count, lasted, nodeLink, sessionAddress, user} from "./text.js";
+import {count, lasted, nodeLink, plain, sessionAddress, user} from "./text.js";
 
 const rowsShown = 200, readMax = 20000;
 
 export const sessionLink = (id, name) => h("a", {href: sessionAddress(id), title: "session " + id}, name ? user(name) : h("span", {class: "path"}, id));
 
-// endClass shows an "End session" button only to administrators and the session's own user.
-export const endClass = (session) => (session.user && session.user === document.body.dataset.user ? "" : "for-administrators");
+const resource = (id) => "sessions/" + encodeURIComponent(id);
 
-// killSession asks, and ends a session. It returns whether that was done.
-export async function killSession({id, name, ephemerals}) {
+// endButton offers to end a session. CSS shows it only to administrators and the session's own user.
+// While logins are not required, anyone may end an anonymous session.
+export function endButton(session, style) {
+	let audience = session.user ? "for-administrators" : "for-open-clusters";
+	if (session.user && session.user === document.body.dataset.user) audience = "";
+	return action("End session", () => endSession(session.id), {class: `${style} ${audience}`});
+}
+
+// consequences describes what ending a session does.
+const consequences = ({ephemerals, paths}) => [
+	h("p", null, ephemerals ? `Its ${count(ephemerals, "ephemeral node")} will be deleted and its locks released.` : "It has no ephemeral nodes."),
+	paths.length > 0 && h("pre", {tabindex: "0", "aria-label": "Ephemeral nodes"}, paths.map(plain).join("\n"))];
+
+async function endSession(id) {
+	const read = () => call("GET", resource(id)), seen = await read();
+	const effects = h("div", null, consequences(seen));
+	let warned = false; // only once, or a busy session could never be ended
 	return ask({
 		title: "End this session?", action: "End session", danger: true,
-		body: [h("p", null, name ? [user(name), " · "] : "", h("span", {class: "path"}, id)),
-			h("p", null, ephemerals ? `Its ${count(ephemerals, "ephemeral node")} will be deleted and its locks released.` : "It has no ephemeral nodes."),
-			h("p", {class: "muted"}, "Its client is notified. It may open a new session.")],
-		act: () => call("DELETE", "sessions/" + encodeURIComponent(id)),
+		body: [h("p", null, seen.name ? [user(seen.name), " · "] : "", h("span", {class: "path"}, id)), effects,
+			remark("Its client may keep working until it next reaches a server. It may then open a new session.")],
+		act: async () => {
+			const now = await read();
+			if (!warned && (now.ephemerals > seen.ephemerals || now.paths.some((path) => !seen.paths.includes(path)))) {
+				warned = true;
+				patch(effects, consequences(now));
+				throw new Error("The session was not ended, because it has created nodes meanwhile. Confirm again to end it with whatever it then holds.");
+			}
+			await call("DELETE", resource(id));
+		},
 	});
 }
 
@@ -62,16 +83,18 @@ export function sessions(main, route, signal) {
 
 const state = (s) => s.attached ? "connected to server " + s.server : h("span", {class: "bad"}, "disconnected, expires in " + lasted(s.left_ms ?? 0));
 
+const gone = () => (document.body.matches(".administers, .open") ? "This session has ended." : "This session has ended, or you may not see it.");
+
 function session(main, id, signal) {
 	const view = h("div");
 	main.append(h("p", null, h("a", {href: "#/sessions"}, "Sessions")), view);
-	follow(signal, (signal) => get("sessions/" + encodeURIComponent(id), {signal}), (s, error) => {
+	follow(signal, (signal) => get(resource(id), {signal}), (s, error) => {
 		if (error) {
-			patch(view, h("h1", {class: "path"}, id), h("p", {class: error.status === 404 ? "muted" : "error", role: "alert"}, error.status === 404 ? "This session has ended." : error.message));
+			patch(view, h("h1", {class: "path"}, id), h("p", {class: error.status === 404 ? "muted" : "error", role: "alert"}, error.status === 404 ? gone() : error.message));
 			return;
 		}
 		patch(view, h("div", {class: "title"}, h("h1", null, s.name ? user(s.name) : h("span", {class: "path"}, id)),
-			h("div", {class: "actions"}, h("button", {class: "danger " + endClass(s), onclick: () => killSession(s)}, "End session"))),
+			h("div", {class: "actions"}, s.own ? remark("The console makes your changes in this session.") : endButton(s, "danger"))),
 			h("dl", {class: "facts"}, [["Session", h("span", {class: "path"}, id)], ["User", s.user ? user(s.user) : none], ["Namespace", s.namespace ?? none], ["State", state(s)], ["Timeout", lasted(s.timeout_ms)], ["Writes", count(s.writes)]]
 				.map(([name, value]) => h("div", null, h("dt", null, name), h("dd", null, value)))),
 			h("h2", null, count(s.ephemerals, "ephemeral node")),

@@ -23,6 +23,9 @@ export const sentence = (text) => user(text.startsWith("cox") ? text : text.char
 // plain returns the same as a string, for titles and labels.
 export const plain = (text) => text.replace(unseen, escaped);
 
+// plainLines is like plain, but keeps line breaks and tabs.
+export const plainLines = (text) => text.replace(/[^\n\t]+/g, plain);
+
 function escaped(character) {
 	const code = character.codePointAt(0);
 	return {9: "\\t", 10: "\\n", 13: "\\r"}[code] ?? "\\u" + code.toString(16).padStart(4, "0");
