@@ -108,7 +108,7 @@ cross: ## build the client and the shell for other systems
 	for target in linux/386 windows/amd64; do \
 		GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -gcflags='all=-N -l' ./cmd/cox ./client ./client/admin || exit 1; done
 
-PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'bench/*.py' 'deploy/*.py' 'docs/site/*.py' 'examples/*.py' 'internal/test/clients/*.py' 'internal/test/contract/*.py' 'internal/test/engines/*.py' 'internal/test/renewal/*.py')
+PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'bench/*.py' 'deploy/*.py' 'docs/site/*.py' 'examples/*.py' 'internal/ports/console/*.py' 'internal/test/clients/*.py' 'internal/test/contract/*.py' 'internal/test/engines/*.py' 'internal/test/renewal/*.py')
 # JavaScript files opt in with a @ts-check comment.
 JS_SOURCES = $$(git grep -l '^// @ts-check' -- '*.js' '*.mjs')
 
@@ -222,7 +222,7 @@ precompile-releases:
 interop: clients ## test against other projects' programs; .ci/run lists the Debian packages
 	$(TEST) -p 4 -tags interop -run TestInterop $$(git grep -l '^//go:build interop' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 
-console-test: ## test the console in a browser (needs chromium and npm)
+console-test: clients ## test the console in a browser (needs chromium, libnss3-tools, openssl, python3 and npm)
 	@mkdir -p bin && { [ -f bin/axe.min.js ] || { npm pack --silent --pack-destination bin $(AXE) >/dev/null && tar -xzf bin/axe-core-*.tgz -C bin --strip-components 1 package/axe.min.js; }; }
 	cd internal/ports/console/browser && AXE=$(CURDIR)/bin/axe.min.js $(TEST) -parallel 4 .
 

@@ -19,11 +19,11 @@ import (
 // Install runs make clients, which does nothing if the sources are unchanged, and returns the
 // directory that contains python/bin/python and node_modules.
 var Install = sync.OnceValues(func() (string, error) {
-	out, err := exec.Command("go", "env", "GOMOD").Output()
+	out, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/coxswain-io/coxswain").Output()
 	if err != nil {
 		return "", err
 	}
-	root := filepath.Dir(strings.TrimSpace(string(out)))
+	root := strings.TrimSpace(string(out))
 	lock, err := os.Open(filepath.Join(root, "Makefile")) // other packages' tests run concurrently
 	if err != nil {
 		return "", err

@@ -18,6 +18,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 )
@@ -27,11 +28,12 @@ const patience = 3 * time.Minute
 
 // Set by run: a server, its console and a browser, which the tests share. Each test has nodes of its own.
 var (
-	server  string // its address for clients
-	console string // URL
-	etcd    string // URL of its etcd port
-	browser context.Context
-	binary  string // path of coxswain
+	server   string // its address for clients
+	console  string // URL
+	etcd     string // URL of its etcd port
+	httpAddr string // its HTTP port
+	browser  context.Context
+	binary   string // path of coxswain
 )
 
 func TestMain(m *testing.M) {
@@ -49,10 +51,6 @@ func run(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	defer os.RemoveAll(dir)
-	chromium, err := findBrowser()
-	if err != nil {
-		return 1, err
-	}
 	binary = filepath.Join(binaries.Prebuild("cmd/coxswain"), "coxswain")
 	defer binaries.Remove()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
@@ -65,18 +63,31 @@ func run(m *testing.M) (code int, err error) {
 	if err := os.WriteFile(superUser, []byte("root:secret\n"), 0o600); err != nil {
 		return 1, err
 	}
-	etcdAddr, err := ports.Free(1)
+	addrs, err := ports.Free(2)
 	if err != nil {
 		return 1, err
 	}
-	cluster, err := process.StartAt(ctx, binary, dir, places, "--super-user-file", superUser, "--etcd-addr", etcdAddr[0])
+	cluster, err := process.StartAt(ctx, binary, dir, places, "--super-user-file", superUser, "--etcd-addr", addrs[0], "--http-addr", addrs[1])
 	if err != nil {
 		return 1, err
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
-	server, console, etcd = places[0].Client, "http://"+places[0].Admin+"/console/", "http://"+etcdAddr[0]
+	server, console, etcd, httpAddr = places[0].Client, "http://"+places[0].Admin+"/console/", "http://"+addrs[0], addrs[1]
+	var stop func()
+	if browser, stop, err = launch(ctx, filepath.Join(dir, "profile")); err != nil {
+		return 1, err
+	}
+	defer stop()
+	return m.Run(), nil
+}
 
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(chromium), chromedp.UserDataDir(filepath.Join(dir, "profile")),
+// launch starts a browser.
+func launch(ctx context.Context, profile string, extra ...chromedp.ExecAllocatorOption) (_ context.Context, stop func(), _ error) {
+	chromium, err := findBrowser()
+	if err != nil {
+		return nil, nil, err
+	}
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(chromium), chromedp.UserDataDir(profile),
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true))
 	// Emulating a GPU and rendering the browser's own controls for every tab cost more than the pages.
 	options = append(options, chromedp.DisableGPU, chromedp.Flag("disable-software-rasterizer", true),
@@ -87,15 +98,17 @@ func run(m *testing.M) (code int, err error) {
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // as root the browser does not start with it
 	}
-	allocator, end := chromedp.NewExecAllocator(ctx, options...)
-	defer end()
-	var closeBrowser context.CancelFunc
-	browser, closeBrowser = chromedp.NewContext(allocator)
-	defer closeBrowser()
-	if err := chromedp.Do(browser, chromedp.Navigate("about:blank")); err != nil {
-		return 1, fmt.Errorf("starting %s: %w", chromium, err)
+	allocator, end := chromedp.NewExecAllocator(ctx, append(options, extra...)...)
+	launched, closeBrowser := chromedp.NewContext(allocator)
+	stop = func() {
+		closeBrowser()
+		end()
 	}
-	return m.Run(), nil
+	if err := chromedp.Do(launched, chromedp.Navigate("about:blank")); err != nil {
+		stop()
+		return nil, nil, fmt.Errorf("starting %s: %w", chromium, err)
+	}
+	return launched, stop, nil
 }
 
 // findBrowser returns the path of Chromium, or of a browser that is built from it.
@@ -150,6 +163,12 @@ func open(t *testing.T, address string) *tab {
 
 // openURL is like open for the console of any server.
 func openURL(t *testing.T, url string) *tab {
+	t.Helper()
+	return openIn(t, browser, url)
+}
+
+// openIn is like openURL for any browser.
+func openIn(t *testing.T, browser context.Context, url string) *tab {
 	t.Helper()
 	binaries.Use(t)
 	opened, closeTab := chromedp.NewContext(browser)
@@ -218,6 +237,27 @@ func (p *tab) until(expression string) {
 	if err != nil {
 		p.fail(fmt.Errorf("waiting for %s: %w", expression, err))
 	}
+}
+
+// evaluate returns the value of an expression.
+func evaluate[T any](p *tab, expression string) T {
+	p.Helper()
+	value, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](expression))
+	if err != nil {
+		p.fail(err)
+	}
+	return value
+}
+
+// reloads calls cause, and waits until the tab has loaded its page again.
+func (p *tab) reloads(cause func()) {
+	p.Helper()
+	evaluate[bool](p, `window.old = true`)
+	cause()
+	poll.Until(p.ctx, p.T, "the page to reload", func() bool {
+		reloaded, _ := chromedp.Run(p.ctx, chromedp.Evaluate[bool](`!window.old && document.readyState === "complete"`)) // fails during the reload
+		return reloaded
+	})
 }
 
 // shows waits until the page shows all these texts.

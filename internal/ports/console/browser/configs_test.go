@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -39,10 +40,60 @@ func TestConfigIsCreatedAndKeepsItsDraft(t *testing.T) {
 	p.shows("Locks")
 	must(t, errorOf(config.Set(t.Context(), []int{2})))
 	p.visit("#/config/drafts/new")
+	p.shows("You have an unsaved draft of this configuration")
 	p.click("Edit")
 	p.click("Save")
 	p.shows("Not saved: this configuration was changed", "Theirs, version 1")
 	p.fits("conflict")
 	p.click("Save over version 1")
 	p.shows("Current value, version 2", "my reason", "+   1")
+}
+
+func TestNewConfigKeepsExistingValue(t *testing.T) {
+	t.Parallel()
+	c := connect(t, "other")
+	const dsn = "postgres://prod:5432"
+	create(t, c, "/config/dsn", dsn)
+	p := open(t, "#/config")
+	p.shows("dsn")
+	p.click("New configuration")
+	p.fill("dialog input", "dsn")
+	p.click("Continue")
+	p.shows("This configuration already exists", dsn, "the history will not keep it")
+	p.until(`!document.querySelector("textarea")`)
+	p.click("Edit")
+	p.until(fmt.Sprintf(`document.querySelector("textarea")?.value === %q`, dsn))
+
+	// The value appears while the editor for a new configuration is open.
+	p = open(t, "#/config/late?edit=new")
+	p.fill("textarea", "1")
+	create(t, c, "/config/late", dsn)
+	p.click("Save")
+	p.shows("Not saved", "+ "+dsn)
+	wantData(t, c, "/config/late", dsn)
+}
+
+func TestConfigVersionsAreCompared(t *testing.T) {
+	t.Parallel()
+	c := connect(t, "other")
+	config := recipes.NewConfig[string](c, "/config/compared")
+	for _, value := range []string{"first", "second", "third"} {
+		must(t, errorOf(config.Set(t.Context(), value)))
+	}
+	p := open(t, "#/config/compared")
+	p.shows("Changes in version 3")
+	p.do(chromedp.SendKeys(chromedp.CSS("main select"), kb.ArrowDown))
+	p.shows("Changes from version 1 to version 3", `- "first"`, `+ "third"`)
+	p.fits("compared")
+	p.click("Roll back")
+	p.clickOn("dialog .danger")
+	p.shows("Current value, version 4", "Changes in version 4")
+	p.visit("#/config/compared?version=99")
+	p.shows("Version 99 is not in the history")
+
+	must(t, errorOf(c.Set(t.Context(), "/config/compared", nil)))
+	p.shows("This configuration has no value")
+	p.click("Roll back")
+	p.clickOn("dialog .danger")
+	p.shows("Current value, version 5")
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 )
 
 func callEtcd(t *testing.T, method, body string) {
@@ -63,4 +65,21 @@ func takeTurns(t *testing.T, lock string, leases ...int) (stop func()) {
 		close(done)
 		turns.Wait()
 	}
+}
+
+func TestEtcdKeyIsCreatedAndLeaseIsNotDeleted(t *testing.T) {
+	t.Parallel()
+	callEtcd(t, "lease/grant", `{"ID":4660,"TTL":600}`)
+	callEtcd(t, "kv/put", `{"key":"bGVhc2Vk","lease":4660}`)
+	p := open(t, "#/nodes/etcd/keys")
+	p.click("New key")
+	p.fill("dialog input", "/new/a b~")
+	p.fill("dialog textarea", "typed")
+	p.click("Create")
+	p.shows("etcd keys and leases cannot have children")
+	p.offers("Edit", "Delete", "Change")
+	wantData(t, connect(t, "other"), "/etcd/keys/"+keyspace.Name("/new/a b~"), "typed")
+	p.visit("#/nodes/etcd/leases/0000000000001234")
+	p.shows("this would also delete the lease's keys")
+	p.offers("Edit", "Change")
 }

@@ -39,6 +39,7 @@ func TestEveryPageReportsOutagesAndResumes(t *testing.T) {
 			must(t, cmp.Or(in.cluster.Pause(1), in.cluster.Pause(2)))
 			in.allReport("lost quorum", "isolated", "no quorum")
 			in.tabs[0].fits(user + "-isolated")
+			in.tabs[1].offers()
 			must(t, cmp.Or(in.cluster.Resume(1), in.cluster.Resume(2)))
 			in.allResume("after-quorum")
 

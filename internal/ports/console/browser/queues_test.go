@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -89,4 +91,59 @@ func TestTreeScrollsToNodeBelowLongList(t *testing.T) {
 		p.visit("#/nodes" + path)
 		p.until(fmt.Sprintf("%s%q", selected, "node:"+path))
 	}
+}
+
+// failJob lets a worker fail a job three times, so that it moves to the queue dead.
+func failJob(t *testing.T, c *client.Client, queue, dead string) (id string) {
+	ctx, stop := context.WithCancel(t.Context())
+	var worker sync.WaitGroup
+	defer worker.Wait()
+	defer stop()
+	id, err := recipes.NewQueue(c, queue).Put(ctx, []byte("order-7"))
+	must(t, err)
+	worker.Go(func() { // it returns the context's error
+		_ = recipes.NewQueue(c, queue).Consume(ctx, func(context.Context, *recipes.Delivery) error { return errors.New("card declined") },
+			recipes.WorkerOptions{MaxAttempts: 3, FailedQueue: dead, RetryDelay: time.Millisecond})
+	})
+	poll.Within(t, patience, "the job to fail", func() bool {
+		n, err := recipes.NewQueue(c, dead).Len(ctx)
+		return err == nil && n == 1
+	})
+	return id
+}
+
+// Not parallel: its failed job would be a problem in the other tests' overviews.
+func TestJobInFailedQueueIsReportedAndRetried(t *testing.T) {
+	c := connect(t, "payments")
+	id := failJob(t, c, "/queues/charges", "/queues/declined")
+	p := open(t, "#/")
+	p.shows("/queues/declined has 1 failed job")
+	p.click("Queues")
+	p.until(`document.querySelector("[data-key='/queues/declined'] [data-label=Failed]")?.innerText === "1"`)
+	p.visit("#/queues/declined") // the name that clients use
+	p.shows(path.Base(id), "Attempt 3", "card declined", "after failing in /queues/charges")
+	p.until(`document.querySelector("[data-label=Attempts]").innerText === "3"`)
+	p.fits("failed queue")
+	p.click("Retry")
+	p.shows("gets new attempts in /queues/charges")
+	p.clickOn("dialog .primary")
+	p.shows("There are no items")
+	job, err := recipes.NewQueue(c, "/queues/charges").Take(t.Context())
+	if must(t, err); job.ID() != id {
+		t.Errorf("got job %s, want %s", job.ID(), id)
+	}
+}
+
+func TestRemoveKeepsChangedPayload(t *testing.T) {
+	t.Parallel()
+	c := connect(t, "other")
+	id, err := recipes.NewQueue(c, "/queues/edited").Put(t.Context(), []byte("old"))
+	must(t, err)
+	p := open(t, "#/queues/queues/edited")
+	p.click("Remove")
+	p.shows("Remove this item?")
+	must(t, errorOf(c.Set(t.Context(), id, []byte("new"))))
+	p.clickOn("dialog .danger")
+	p.shows("does not match")
+	wantData(t, c, id, "new")
 }
