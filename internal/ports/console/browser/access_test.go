@@ -92,6 +92,7 @@ func TestConfinedUserIsOfferedOnlyPermittedActions(t *testing.T) {
 		{"rw /config/pay", "config", "Versions kept", nil},
 		{"rw /config/pay", "config/pay", "History", nil},
 		{"rw /config/pay", "config/pay?edit", "History", nil},
+		{"rw /config/pay", "nodes/config/pay", "see its history", nil},
 		{"crw /config", "config", "Versions kept", []string{"New configuration"}},
 		{"crw /config", "config/pay", "History", []string{"Edit", "Roll back"}},
 		{"crw /config", "config/short", "History", nil}, // a new version would drop the oldest
@@ -142,6 +143,8 @@ func TestNodePageSaysWhoHasAccess(t *testing.T) {
 	p.clickOn("dialog .primary")
 	p.until(`/Administrators\s+Users with a role that covers this path\s+app: cdrwa \/app\s+Those in its access list\s+user:root:rw/.test(document.body.innerText)`)
 	p.fits("access")
+	reserved := openURL(t, base+"nodes/coxswain/access")
+	reserved.until(`document.querySelector("[aria-label=Access] ul")?.innerText === "Administrators"`)
 	for _, url := range []string{base + "nodes/namespaces/pay/key", strings.Replace(base, "#", "?namespace=pay#", 1) + "nodes/key"} {
 		p := openURL(t, url)
 		p.shows("Access lists are ignored in a namespace, including this node's", "world:anyone:r")

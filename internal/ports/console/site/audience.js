@@ -15,13 +15,14 @@ import {encodePath, user} from "./text.js";
  * @returns {unknown}
  */
 export function audienceView(node) {
-	const {list, may: {audience, can}} = node;
+	const {path, list, may: {audience, can}} = node;
 	if (!list || !audience) return false;
+	const reserved = !audience.acl_ignored && (path + "/").startsWith("/coxswain/");
 	const acl = list.acl.map((entry) => h("div", {class: "path"}, user(entry)));
 	return h("section", {"aria-label": "Access"}, h("h2", null, "Who has access"), h("ul", null,
 		audience.open && !acl.length && h("li", null, "Everyone, because logins are not required and the node has no access list"),
 		h("li", null, "Administrators"),
-		h("li", null, "Users with a role that covers this path", audience.roles?.map((role) => h("div", {class: "path"}, user(role)))),
+		!reserved && h("li", null, "Users with a role that covers this path", audience.roles?.map((role) => h("div", {class: "path"}, user(role)))),
 		acl.length > 0 && !audience.acl_ignored && h("li", null, "Those in its access list", acl)),
 	audience.acl_ignored
 		? [remark("Access lists are ignored in a namespace", acl.length ? ", including this node's:" : "."), acl]

@@ -71,7 +71,7 @@ export function nodeView(element, signal, leave) {
 		patch(head, crumbs(path),
 			h("div", {class: "title"}, h("h1", null, path === "/" ? "/" : user(displayName(parentOf(path), nameOf(path)))),
 				h("div", {class: "actions"},
-					there && can("set") && !editing && action("Edit", edit, {class: "edit"}),
+					there && can("set") && (!historyOf(node) || can("create_child")) && !editing && action("Edit", edit, {class: "edit"}),
 					there && can("create_child") && action(holdsKeys(path) ? "New key" : "New child", () => create(path)),
 					there && can("delete") && action("Delete", remove, {class: "quiet"}))),
 			failure(error),

@@ -95,7 +95,7 @@ async function itemList(queue, query, signal) {
 	const [{counts, items, next, partial, paused, actions: offered = []}, listed] = await Promise.all([
 		get(resource(queue, "items"), {query: {after: query.get("after") ?? ""}, signal}),
 		get(resource(queue, "schedules"), {signal}).catch(ignoring("NoAuth"))]);
-	if (!items.length && !partial && !paused && !listed?.schedules.length && !query.has("after")) {
+	if (!items.length && !partial && !paused && listed?.schedules.length === 0 && !query.has("after")) {
 		return [remark("There are no items or schedules at this path."), pauseControl(queue, false, offered)];
 	}
 	const facts = [["Ready", count(counts.ready)], ["Claimed", count(counts.claimed)], ["Delayed", count(counts.delayed)],
