@@ -58,15 +58,6 @@ func serveSite(t *testing.T, withSearch bool) string {
 	return s.URL + prefix
 }
 
-func evaluate[T any](p *tab, expression string) T {
-	p.Helper()
-	result, err := chromedp.Run(p.ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
-	if err != nil {
-		p.fail(fmt.Errorf("evaluating %s: %w", expression, err))
-	}
-	return result
-}
-
 // layoutFaults lists the broken names, the cut-off signatures and the code under a copy button.
 const layoutFaults = `((all) => [
 	...all("td code").filter((e) => /^\w+$/.test(e.textContent) || e.id).filter((e) => {
