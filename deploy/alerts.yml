@@ -95,7 +95,7 @@ groups:
 
       # These rules need a scrape of /v1/queues; see docs/metrics.md.
       - alert: CoxswainJobsFailed
-        expr: max without (instance) (coxswain_queue_items{state="failed"}) > 0
+        expr: max without (instance) (coxswain_queue_failed_items) > 0
         for: 5m
         labels:
           severity: warning

@@ -38,6 +38,7 @@ var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 func (list *queuesJSON) metrics(now time.Time) []byte {
 	length := newGauge(metric.QueueLength)
 	items := newGauge(metric.QueueItems)
+	failed := newGauge(metric.QueueFailedItems)
 	oldest := newGauge(metric.QueueOldestAgeSeconds)
 	consumers := newGauge(metric.QueueConsumers)
 	paused := newGauge(metric.QueuePaused)
@@ -65,6 +66,7 @@ func (list *queuesJSON) metrics(now time.Time) []byte {
 		items.add(state(recipes.ItemDelayed), q.Counts.Delayed)
 		items.add(state(recipes.ItemFailed), q.Counts.Failed)
 		items.add(state(recipes.ItemBlocked), q.Counts.Blocked)
+		failed.add(queue, q.Counts.Failed+q.Counts.FailedElsewhere)
 		var age time.Duration
 		if q.Counts.Ready > 0 {
 			// Keep the age from being negative if the leader's clock is ahead of this server's.
@@ -73,7 +75,7 @@ func (list *queuesJSON) metrics(now time.Time) []byte {
 		oldest.add(queue, float64(age.Milliseconds())/1000)
 	}
 	incomplete.add("", oneIf(missing))
-	return slices.Concat(length.text, items.text, oldest.text, consumers.text, paused.text, overdue.text, incomplete.text)
+	return slices.Concat(length.text, items.text, failed.text, oldest.text, consumers.text, paused.text, overdue.text, incomplete.text)
 }
 
 func oneIf(condition bool) int {

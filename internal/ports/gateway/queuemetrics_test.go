@@ -33,6 +33,20 @@ func TestQueueListAsMetrics(t *testing.T) {
 	})
 }
 
+func TestQueueMetricsCountFailedItemsInAnyQueue(t *testing.T) {
+	withJobs(t, "abc", func(t *testing.T, s *site, session string) {
+		for _, policy := range []string{"max_attempts=1&", "max_attempts=1&to=dead&"} {
+			s.batch(t, policy, s.batch(t, policy+"take=1", "", session).finish("retry"), session)
+		}
+		s.expect(t, 201, "POST /v1/queues/dead", "not a failure")
+		s.run(t, []step{
+			{"GET /v1/queues?format=prometheus", "", "", 200, `coxswain_queue_failed_items{queue="/queues/q"} 1` + "\n"},
+			{"GET /v1/queues?format=prometheus", "", "", 200, `coxswain_queue_failed_items{queue="/queues/dead"} 1` + "\n"},
+			{"GET /v1/queues?format=prometheus", "", "", 200, `coxswain_queue_items{queue="/queues/dead",state="ready"} 2` + "\n"},
+		})
+	})
+}
+
 func TestQueueMetricsFollowPermissions(t *testing.T) {
 	t.Parallel()
 	c := decoy.Start(t, 1)
