@@ -66,13 +66,13 @@ type itemCountsJSON struct {
 	Blocked  int64 `json:"blocked"`             // items with an unreadable or unrecognized child node
 	OldestMS int64 `json:"oldest_ms,omitempty"` // when the oldest ready item was added or retried
 
-	// FailedElsewhere counts the items that came here because they failed in another queue. They are
-	// also counted in their state, which is not failed.
+	// FailedElsewhere counts the unclaimed items that came here because they failed in another queue.
+	// They are also counted in their state, which is not failed.
 	FailedElsewhere int64 `json:"failed_elsewhere,omitempty"`
 }
 
 func (c *itemCountsJSON) add(item recipes.ItemInfo) {
-	if item.State != recipes.ItemFailed && item.From() != "" {
+	if item.State != recipes.ItemFailed && item.State != recipes.ItemClaimed && item.From() != "" {
 		c.FailedElsewhere++
 	}
 	switch item.State {

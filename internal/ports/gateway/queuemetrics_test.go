@@ -43,6 +43,8 @@ func TestQueueMetricsCountFailedItemsInAnyQueue(t *testing.T) {
 			{"GET /v1/queues?format=prometheus", "", "", 200, `coxswain_queue_failed_items{queue="/queues/q"} 1` + "\n"},
 			{"GET /v1/queues?format=prometheus", "", "", 200, `coxswain_queue_failed_items{queue="/queues/dead"} 1` + "\n"},
 			{"GET /v1/queues?format=prometheus", "", "", 200, `coxswain_queue_items{queue="/queues/dead",state="ready"} 2` + "\n"},
+			{"POST /v1/queues/dead/batch?take=1", "", session, 200, `"text":"b"`},
+			{"GET /v1/queues?format=prometheus", "", "", 200, `coxswain_queue_failed_items{queue="/queues/dead"} 0` + "\n"},
 		})
 	})
 }

@@ -21,8 +21,9 @@ func (l *link) reset(ctx context.Context) error {
 	if err := s.read(ctx); err != nil {
 		return err
 	}
-	// A superseded source is rejected later, for a more specific reason.
-	if l.KeepFailover && s.to.is(wire.MirrorPromoted) && s.to.record.Failover && !s.from.record.Outgoing() {
+	// A source that is superseded or follows the target is rejected later, for that reason.
+	unusable := s.from.record.Outgoing() || s.from.is(wire.MirrorStandby) && s.from.follows(s.to)
+	if l.KeepFailover && s.to.is(wire.MirrorPromoted) && s.to.record.Failover && !unusable {
 		return ErrFailover
 	}
 	l.accessFirst = s.sharesAccess()

@@ -53,7 +53,8 @@ func takeForeground(terminal *os.File) {
 // guardGroup starts a watchdog that kills p's process group if cox exits before it calls dismiss,
 // as after SIGKILL. The watchdog waits for the end of a pipe that only cox can write to.
 func guardGroup(p *os.Process) (dismiss func()) {
-	watchdog := exec.Command("/bin/sh", "-c", `read _; kill -s KILL -- "-$1"`, "cox-watchdog", strconv.Itoa(p.Pid))
+	// Its arguments omit "cox", so that pkill -f cox spares it.
+	watchdog := exec.Command("/bin/sh", "-c", `read _; kill -s KILL -- "-$1"`, "watchdog", strconv.Itoa(p.Pid))
 	watchdog.Env = []string{}
 	setGroup(watchdog, nil) // signals to cox's group must not reach it
 	if _, err := watchdog.StdinPipe(); err != nil || watchdog.Start() != nil {

@@ -3,6 +3,7 @@ package browser
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -28,6 +29,24 @@ func wantAbsent(t *testing.T, c *client.Client, path string) {
 func recreate(t *testing.T, c *client.Client, path, data string) {
 	t.Helper()
 	must(t, errorOf(c.Multi(t.Context(), client.DeleteTreeOp(path), client.CreateOp(path, []byte(data)))))
+}
+
+// The editor hides newer values, which a delete would treat as seen.
+func TestDeleteIsNotOfferedWhileEditing(t *testing.T) {
+	t.Parallel()
+	create(t, connect(t, "other"), "/hidden-by-editor", "old")
+	p := open(t, "#/nodes/hidden-by-editor")
+	p.click("Edit")
+	p.until(`document.querySelector(".title .actions").innerText.trim() === "New child"`)
+}
+
+func TestDeleteDoesNotCallTTLNodesInUse(t *testing.T) {
+	t.Parallel()
+	create(t, connect(t, "other"), "/expiring/marker", "", client.TTL(time.Hour))
+	p := open(t, "#/nodes/expiring")
+	p.click("Delete")
+	p.shows("1 node has a TTL")
+	p.until(`document.querySelector("dialog .critical") === null`)
 }
 
 func TestDeleteKeepsWhatTheDialogDidNotShow(t *testing.T) {

@@ -73,7 +73,7 @@ export function nodeView(element, signal, leave) {
 				h("div", {class: "actions"},
 					there && can("set") && (!historyOf(node) || can("create_child")) && !editing && action("Edit", edit, {class: "edit"}),
 					there && can("create_child") && action(holdsKeys(path) ? "New key" : "New child", () => create(path)),
-					there && can("delete") && action("Delete", remove, {class: "quiet"}))),
+					there && can("delete") && !editing && action("Delete", remove, {class: "quiet"}))),
 			failure(error),
 			node?.may && !editing && draftNotes("node", path, there?.czxid),
 			node?.absent && remark("This node does not exist. ", can("create") && action("Create it", () => create(parentOf(path), nameOf(path)))),

@@ -49,7 +49,7 @@ async function deleteSeen(path, seen) {
 
 /** @param {Node[]} nodes */
 function inUseWarning(nodes) {
-	const used = nodes.filter(({stat}) => stat.kind === "ephemeral" || stat.kind === "ttl");
+	const used = nodes.filter(({stat}) => stat.kind === "ephemeral");
 	// The owner of an etcd key is a lease.
 	const owners = [...new Set(used.flatMap(({path, stat}) => (stat.owner && !path.includes("/etcd/keys/") ? [stat.owner] : [])))];
 	return used.length > 0 && h("div", {class: "critical note"},
@@ -68,10 +68,12 @@ export async function askToDelete(shown) {
 	const nodes = await list(shown.path), below = nodes.slice(0, -1).sort((a, b) => (a.path < b.path ? -1 : 1));
 	const seen = new Map([...nodes, shown].map(({path, stat}) => [path, stat.mzxid]));
 	const lines = below.slice(0, nodesShown).map(({path, stat}) => plain(path.slice(shown.path.length + 1)) + (stat.data_length ? `  (${bytes(stat.data_length)})` : ""));
+	const expiring = nodes.filter(({stat}) => stat.kind === "ttl").length;
 	if (below.length > nodesShown) lines.push(`and ${count(below.length - nodesShown)} more`);
 	return ask({
 		title: "Delete this node?", action: "Delete", danger: true,
 		body: [h("p", null, user(shown.path, {class: "path"})), inUseWarning(nodes),
+			expiring > 0 && remark(`${count(expiring, "node has", "nodes have")} a TTL. If one is a lease, its holder loses it.`),
 			below.length > 0 && [h("pre", {tabindex: "0", "aria-label": "Nodes below it"}, lines.join("\n")),
 				h("label", {class: "check"}, h("input", {type: "checkbox", required: true}), `Also delete the ${count(below.length, "node")} below it`)],
 			nodes.length > batchSize && remark("This takes several transactions, and stops if a node is added or changed meanwhile.")],
