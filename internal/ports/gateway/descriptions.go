@@ -213,7 +213,7 @@ var fieldDescriptions = map[string]string{
 	"ItemCounts.claimed":                    "items that a consumer holds",
 	"ItemCounts.delayed":                    "items that are not due yet",
 	"ItemCounts.failed":                     "items that have failed",
-	"ItemCounts.failed_elsewhere":           "counts the items that came here because they failed in another queue. They are also counted in their state, which is not failed",
+	"ItemCounts.failed_elsewhere":           "counts the unclaimed items that came here because they failed in another queue. They are also counted in their state, which is not failed",
 	"ItemCounts.oldest_ms":                  "when the oldest ready item was added or retried",
 	"ItemCounts.ready":                      "items that can be claimed",
 	"Items.actions":                         "pause or resume, if the caller may request it",
