@@ -156,9 +156,9 @@ class Client:
         path: str,
         data: Data,
         *,
-        mzxid: int | None = None,
         version: int | None = None,
         parents: bool = False,
+        mzxid: int | None = None,
     ) -> Stat:
         """Create a node or replace its data. With an mzxid or version, the node must exist and have it."""
         query = {"version": version, "parents": parents}
@@ -181,7 +181,7 @@ class Client:
         return (await self._apply(one)).path
 
     async def delete(
-        self, path: str, *, mzxid: int | None = None, version: int | None = None, recursive: bool = False
+        self, path: str, *, version: int | None = None, recursive: bool = False, mzxid: int | None = None
     ) -> None:
         await self._apply(op.delete(path, mzxid=mzxid, version=version, recursive=recursive))
 
