@@ -171,7 +171,8 @@ test("a mistyped guard or value is rejected", async (t) => {
   const client = await scripted(t, () => [500, {}]);
   const loose = (options: object) => options;
   for (const call of [
-    () => client.put("/a", "", loose({ mzxid: 1n })),
+    () => client.put("/a", "", loose({ czxid: 1n })),
+    () => client.put("/a", "", loose({ mzxid: "16" })),
     () => client.delete("/a", loose({ ifVersion: 1 })),
     () => client.delete("/a", loose({ mzxid: "16" })),
     () => client.transaction([op.delete("/a")], loose({ if: [op.absent("/b")] })),
