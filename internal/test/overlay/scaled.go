@@ -55,7 +55,7 @@ func scaled() []Replacement {
 		scale("server/replica_history.go", "historyLongBlockBytes", 1<<10),
 		{File: "internal/core/watch/saved.go", Old: "const savedChangesMax = ", New: "const savedChangesMax = 48 // "},
 		scale("session/limits.go", "Window", 8),
-		scale("wire/mirror.go", "MirrorBatchBytesMax", 1200),
+		scale("wire/mirror_batch.go", "MirrorBatchBytesMax", 1200),
 		scale("znode/headroom.go", "quotaHeadroomBytesMin", HeadroomBytes),
 		scale("znode/headroom.go", "quotaHeadroomNodesMin", HeadroomNodes),
 		scale("znode/release.go", "releaseNodesMax", 4),
