@@ -101,13 +101,17 @@ type Report struct {
 	// Relayed holds the reports of peers that have a broken link, so that the servers which cannot
 	// reach those peers still get them. It is sent only between servers.
 	Relayed []Server `json:"-"`
+	// Settings holds the settings that all servers should share, by flag. It is sent only between
+	// servers.
+	Settings map[string]string `json:"-"`
 }
 
 // peerReport is the form in which servers exchange a report. Only this form encodes Relayed, which
 // contains further reports, so that the HTTP API and its schema need no recursive type.
 type peerReport struct {
 	Report
-	Relayed []Server `json:"relayed,omitempty"`
+	Relayed  []Server          `json:"relayed,omitempty"`
+	Settings map[string]string `json:"settings,omitempty"`
 }
 
 // Marshal encodes a report for other servers.
@@ -118,7 +122,7 @@ func (r *Report) Marshal() []byte {
 		p := &cut.Problems[i]
 		p.What, p.Do = p.What[:min(len(p.What), textBytesMax)], p.Do[:min(len(p.Do), textBytesMax)]
 	}
-	text, err := json.Marshal(peerReport{cut, r.Relayed})
+	text, err := json.Marshal(peerReport{cut, r.Relayed, r.Settings})
 	if err != nil {
 		panic(err) // only a time after the year 9999 fails to marshal
 	}
@@ -132,6 +136,7 @@ func UnmarshalReport(text []byte) (*Report, error) {
 		return nil, fmt.Errorf("malformed server report: %w", err)
 	}
 	r.Report.Relayed = r.Relayed
+	r.Report.Settings = r.Settings
 	return &r.Report, nil
 }
 
@@ -142,6 +147,7 @@ func (c *Cluster) Complete() {
 	c.Problems, c.Notices = []Problem{}, nil
 	c.adoptRelayed()
 	c.adoptLeader()
+	c.noteDifferingSettings(time.Now())
 	var newest uint64
 	silent := map[uint64]time.Time{}
 	for i := range c.Servers {

@@ -30,6 +30,7 @@ const (
 	LimitReached       Code = "limit-reached"       // the server rejects clients or requests at one of its limits
 	QuotaReached       Code = "quota-reached"       // the server rejects requests at a quota or a namespace limit
 	AllowanceExceeded  Code = "allowance-exceeded"  // a quota's paths, ACLs or sessions exceed their allowance
+	SettingsDiffer     Code = "settings-differ"     // the servers differ in a setting that they should share
 	UnsafeLockMix      Code = "unsafe-lock-mix"     // a ZooKeeper library ignores the native holders of a shared lock
 
 	NotReady             Code = "not-ready"              // the server responds but does not serve clients
@@ -64,8 +65,9 @@ const (
 )
 
 // Codes lists the problem codes, with causes before their effects and otherwise the most severe
-// first. It omits the notices [QuotaReached], [AllowanceExceeded] and [ShareLow], and
-// [FailoverAtRisk], which no single server can detect. Those have no series in coxswain_problem.
+// first. It omits the notices [QuotaReached], [AllowanceExceeded] and [ShareLow], and also
+// [FailoverAtRisk] and [SettingsDiffer], which no single server can detect. Those have no series in
+// coxswain_problem.
 var Codes = []Code{
 	DataDamaged, DiskStalled, DescriptorsExhausted, LinkBroken, NoQuorum, DiskFull, MemoryFull, WritesRefused,
 	MigrationPaused, MigrationSplit, MigrationLostWrites, ImportPending, ClusterSplit, RemovedMemberRunning,

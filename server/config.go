@@ -48,6 +48,8 @@ type Config struct {
 	// HTTPAddr is the IP address and port of an HTTP gateway in this process, if any. The server
 	// does not listen on it, but applies AllowAnonymous to it.
 	HTTPAddr string
+	// ChecksHealth says that the gateway at HTTPAddr runs health checks, as all or none should.
+	ChecksHealth bool
 	// ConsoleAddr is like HTTPAddr, for a console that demands a login or a client certificate.
 	ConsoleAddr string
 	// EtcdAddr opens a port for etcd clients on this address, and the serve command serves that

@@ -47,6 +47,7 @@ type limits struct {
 	SlowLog                                                         time.Duration
 	leaderRank                                                      uint
 	mayLead                                                         bool
+	preferredLeaders                                                string // the list as text
 	// descriptors is the number of file descriptors available to clients.
 	descriptors int
 }
@@ -55,7 +56,7 @@ func (c *Config) limits() *limits {
 	return &limits{
 		c.ConnectionsMax, c.ConnectionsPerAddressMax, c.ConnectionsPerUserMax, c.SessionsPerUserMax, c.WatchesMax,
 		c.WatchesPerConnectionMax, c.RequestsInFlightMax, c.BytesInFlightMax, c.DiskWatermark, c.MemoryLimit, c.SlowLog, c.leaderRank(),
-		c.mayLead(), c.descriptors,
+		c.mayLead(), fmt.Sprint(c.PreferredLeaders), c.descriptors,
 	}
 }
 

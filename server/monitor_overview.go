@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -120,6 +121,7 @@ func (m *monitor) report() *health.Report {
 		r.BrokenLinks, r.Relayed = links.broken, links.relayed
 	}
 	r.Raise = m.raiseReport()
+	r.Settings = m.sharedSettings()
 	r.Unimported = m.replica.hasUnimported()
 	if m.replica.hasServed() {
 		r.OpenToAll = m.openToAll(m.replica.mode())
@@ -135,6 +137,20 @@ func (m *monitor) report() *health.Report {
 		}
 	}
 	return r
+}
+
+// sharedSettings returns [health.Report].Settings. Paths and networks may differ between servers, so
+// only their presence is compared.
+func (m *monitor) sharedSettings() map[string]string {
+	c := &m.config
+	return map[string]string{
+		"--audit-log":                  strconv.FormatBool(c.AuditLog != ""),
+		"--check-networks":             strconv.FormatBool(c.ChecksHealth),
+		"--super-user-file":            strconv.FormatBool(c.SuperUserFile != ""),
+		"--preferred-leaders":          m.limits.Load().preferredLeaders,
+		"--zookeeper-container-grace":  c.ZooKeeper.ContainerGrace.String(),
+		"--zookeeper-container-unused": c.ZooKeeper.ContainerUnused.String(),
+	}
 }
 
 func (m *monitor) encodedReport() []byte {

@@ -180,7 +180,7 @@ func serve(o *options, given map[string]string, stderr *logQueue) error {
 		}
 	}
 	if gateways.http != nil {
-		config.HTTPAddr = gateways.http.Addr()
+		config.HTTPAddr, config.ChecksHealth = gateways.http.Addr(), gateways.prober != nil
 	}
 	if o.adminUsesTLS() {
 		config.ConsoleAddr = adminListens
