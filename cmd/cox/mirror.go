@@ -39,7 +39,7 @@ func mirrorVerb() *verb {
 				parse.Flag("", "rehearsal", "promote: leave the source writable, so that both clusters accept writes"),
 				parse.Flag("", "discard-failover", "reset: also replace a subtree that was promoted in a failover"),
 				parse.Flag("", "undo", "switch: make the source the writable cluster again"),
-				parse.Flag("", "force", "switch: ignore longer timeouts and pending revocations; promote: use this copy as it is; reset: replace the nodes at PATH"),
+				parse.Flag("", "force", "switch: ignore longer timeouts and pending revocations; promote: use this copy as it is; reset: replace the nodes at PATH; forget: also a failover"),
 			},
 		},
 		timeoutPerRequest: true, actions: []string{"run", "status", "switch", "promote", "reset", "forget"}, group: "Trees",
@@ -85,7 +85,7 @@ standby, and discards every write that the source lacks. After a failover, it al
 var mirrorOptions = map[string][]string{
 	"from": {"run", "switch", "promote", "reset"}, "max-lag": {"status"}, "sequence-gap": {"promote"},
 	"access": {"run"}, "both-ways": {"run"}, "max-wait": {"switch", "promote"}, "undo": {"switch"},
-	"force": {"switch", "promote", "reset"}, "rehearsal": {"promote"}, "discard-failover": {"reset"},
+	"force": {"switch", "promote", "reset", "forget"}, "rehearsal": {"promote"}, "discard-failover": {"reset"},
 }
 
 func runMirror(c *call) error {

@@ -223,10 +223,11 @@ func (c *call) forgetMirror(path string) error {
 	ctx, cancel := c.requestContext()
 	defer cancel()
 	record, _ := c.mirrorRecord(cl, path)
-	err = cl.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})
-	if err == nil && record.Failover {
-		c.out.Note("warning: no mirror will make the former source read-only if it still accepts writes, or is restored")
+	if record.Phase == wire.MirrorPromoted && record.Failover && !c.Has("force") {
+		c.shell.hint = "add --force once that source is read-only or gone for good"
+		return errors.New("nothing was changed: without the record of the failover, no mirror would make the former source read-only")
 	}
+	err = cl.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})
 	if err == nil && record.Access {
 		c.out.Note("warning: copying this cluster's users to its former source is no longer guarded, and would undo revocations made there")
 	}
