@@ -2,6 +2,8 @@ package recipes
 
 import (
 	"context"
+	"errors"
+	"log/slog"
 	"math"
 	"sync"
 
@@ -164,8 +166,8 @@ func (c *Cache) Changes() *Changes {
 
 // Err returns nil while the cache is running. Afterward it returns an error wrapping
 // [client.ErrClosed] (the cache or client was closed), [client.ErrHandedOver],
-// [client.ErrSessionExpired], [client.ErrNoAuth] or [client.ErrTooMany]. The last view remains
-// available.
+// [client.ErrSessionExpired], [client.ErrNoAuth] or [client.ErrTooMany]. The last two are also logged
+// to [slog.Default]. The last view remains available.
 func (c *Cache) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -217,6 +219,10 @@ func (c *Cache) ended(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.err = failed("cache", c.path, err)
+	if errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrTooMany) {
+		// The client keeps working, so a program that calls only View would not notice.
+		slog.Error("coxswain: cache stopped, and keeps its last view", "path", c.path, "error", err)
+	}
 	for s := range c.streams {
 		s.end(c.err)
 	}
