@@ -129,7 +129,7 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	if err := server.RestoreState(config, st); err != nil {
 		return errors.Join(err, dir.moveDataBack())
 	}
-	return describeRestore(os.Stdout, config, header, dir.aside, gap, revoked)
+	return describeRestore(os.Stdout, config, header, st.Level(), dir.aside, gap, revoked)
 }
 
 // restoreConfig returns the settings that the restored directory records.
@@ -186,7 +186,7 @@ func keepFences(st *state.State, replaced znode.Zxid, config server.Config) erro
 	return nil
 }
 
-func describeRestore(w io.Writer, config server.Config, header backup.Header, aside string, gap int64, revoked []string) error {
+func describeRestore(w io.Writer, config server.Config, header backup.Header, level state.Level, aside string, gap int64, revoked []string) error {
 	text := fmt.Sprintf("%s has the data of %s (%s), for server %d: start it when all servers of the new cluster are restored\n",
 		config.DataDir, header.Time.Local().Format("2006-01-02 15:04:05"), nodesText(header.Nodes), config.ID)
 	if len(config.Members) > 1 {
@@ -197,6 +197,9 @@ func describeRestore(w io.Writer, config server.Config, header backup.Header, as
 	text += "The nodes' " + mirror.Skipped(gap, true) + ".\n" + skippedIDsNote
 	if len(revoked) > 0 {
 		text += "These rights stay revoked: " + strings.Join(revoked, ", ") + ". Issue any replacements again.\n"
+	}
+	if level < state.LevelNewest {
+		text += "The feature level rises a day after the start, unless you run coxswain members level hold.\n"
 	}
 	if aside != "" {
 		text += "The previous data is in " + aside + ".\n"
