@@ -237,7 +237,7 @@ func (e *serviceError) ofOp(op *znode.Op) *Error {
 	err := e.of(op.Kind.String(), op.Path, op.Guard)
 	err.multi = true
 	if err.Code == wire.CodeUnimplemented && op.Key != nil {
-		err.Detail = "job keys need feature level 16; " + upgradeHint
+		err.Detail = "job keys need feature level 16; " + upgradeHint + " 16"
 	}
 	return err
 }

@@ -21,7 +21,7 @@ func (q *Queue) Pause(ctx context.Context) error {
 	_, err := q.c.Multi(writekey.Without(ctx), client.WithJobKey(probe, "", time.Millisecond))
 	if errors.Is(err, client.ErrUnimplemented) {
 		return &Error{Op: "pause", Path: q.path, Err: client.ErrUnimplemented,
-			Detail: "pausing needs feature level 16; upgrade the servers, and raise it with coxswain members level"}
+			Detail: "pausing needs feature level 16; upgrade the servers, and raise it with coxswain members level 16"}
 	}
 	if errors.Is(err, client.ErrNoNode) || err == nil {
 		// Delete the flag once, so that a caller that could not resume the queue cannot pause it.

@@ -169,7 +169,7 @@ func (f *freshness) noQuorum() string {
 	if leader, _, known := f.raft.Leader(); known {
 		return fmt.Sprintf("server %d timed out after %v waiting for the log; server %d is the leader", f.me, f.raft.progressTimeout().Round(time.Millisecond), leader)
 	}
-	return fmt.Sprintf("server %d knows no leader: fewer than a majority of the servers can reach each other. Check that they are running and that their Raft addresses are correct", f.me)
+	return fmt.Sprintf("server %d knows no leader. If this lasts, check that a majority of the servers is running, and that their Raft addresses are correct", f.me)
 }
 
 // countedBarrier waits at a read barrier. The log retains the barrier even after its client has

@@ -302,7 +302,7 @@ func (c *call) reportWait(cl *client.Client, path string) (stop func()) {
 			return
 		}
 		if unlimited {
-			c.out.Note("waiting for %s: --timeout limits each request, --wait %v limits the wait", path, c.timeout)
+			c.out.Note("waiting for %s: --timeout limits only each request; to limit the wait, add --wait %v", path, c.timeout)
 		}
 		if !c.out.Interactive {
 			return

@@ -170,8 +170,8 @@ func TestWaitWithTimeoutNamesItsLimit(t *testing.T) {
 	}
 	lock := startShell(t, cluster, "cox lock --timeout 30s a -- echo locked")
 	barrier := startShell(t, cluster, "cox --timeout 30s barrier wait b")
-	lock.expects(t, "cox: waiting for /locks/a: --timeout limits each request, --wait 30s limits the wait")
-	barrier.expects(t, "cox: waiting for /barriers/b: --timeout limits each request, --wait 30s limits the wait")
+	lock.expects(t, "cox: waiting for /locks/a: --timeout limits only each request; to limit the wait, add --wait 30s")
+	barrier.expects(t, "cox: waiting for /barriers/b: --timeout limits only each request; to limit the wait, add --wait 30s")
 	if !holder.lines.Scan() {
 		t.Fatal(holder.stderr.String())
 	}

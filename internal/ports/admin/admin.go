@@ -164,7 +164,7 @@ func condition(s *server.Server) *http.ServeMux {
 		case st.Draining:
 			notReady(w, "the server is shutting down, and its clients connect to others\n"+details)
 		case st.Leader == 0:
-			notReady(w, "the server knows no leader: fewer than a majority of the servers can reach each other\n"+details)
+			notReady(w, "the server knows no leader; if this lasts, check that a majority of the servers can reach each other\n"+details)
 		case st.Migration != nil && !st.Migration.Serving:
 			notReady(w, "ZooKeeper migration: "+st.Migration.String()+"\n"+details)
 		case slices.ContainsFunc(st.Problems, func(p health.Problem) bool { return p.Code.Critical() }):
