@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
@@ -74,13 +73,18 @@ func (m *monitor) raiseReport() *health.Raise {
 	if timer == nil || m.replica.level() == state.LevelNewest {
 		return nil
 	}
-	r := timer.Report(uint64(m.me), time.Now())
 	// A standby gets its source's clients in a failover, so it must not reject what the source
-	// accepts.
+	// accepts. After the promotion, it needs the whole delay to observe those clients.
 	var behind bool
 	m.replica.read(func(st *store) {
-		behind = slices.ContainsFunc(st.Mirrors(), func(m wire.MirrorState) bool { return m.Phase == wire.MirrorStandby && m.SourceLevel < r.To })
+		for _, record := range st.Mirrors() {
+			if record.SourceLevel < uint64(state.LevelNewest) {
+				behind = behind || record.Phase == wire.MirrorStandby
+				timer.Restart(time.UnixMilli(record.PromotedMS))
+			}
+		}
 	})
+	r := timer.Report(uint64(m.me), time.Now())
 	if behind && r.State == health.RaisePending {
 		return &health.Raise{To: r.To, State: health.RaiseWaiting, Reason: "this cluster is a standby, and its source has a lower level"}
 	}

@@ -159,6 +159,23 @@ func TestRaiseWaitsForLimitersThatOnlyOldClientsUse(t *testing.T) {
 }
 
 func TestStandbyRisesAfterItsSource(t *testing.T) {
+	withWaitingStandby(t, func(t *testing.T, source *servertest.Cluster, standby *upgraded) {
+		wantError(t, source.Server(0).RaiseLevel(t.Context(), newest), nil)
+		standby.wantRaiseWithin(15 * time.Second)
+	})
+}
+
+func TestPromotedStandbyWaitsTheWholeDelay(t *testing.T) {
+	withWaitingStandby(t, func(t *testing.T, _ *servertest.Cluster, standby *upgraded) {
+		_, err := mirror.Promote(t.Context(), standby.Client(t), "/app", 0, false, time.Minute)
+		wantError(t, err, nil)
+		standby.want(raiseDelay-5*time.Second, health.RaisePending, "")
+		standby.wantRaiseWithin(20 * time.Second)
+	})
+}
+
+// withWaitingStandby runs test once the delay has passed in the standby of a held source.
+func withWaitingStandby(t *testing.T, test func(t *testing.T, source *servertest.Cluster, standby *upgraded)) {
 	bubble.Test(t, func(t *testing.T) {
 		source, standby := servertest.StartVirtual(t, 1, held), startUpgraded(t, 1)
 		_, _, err := source.Client(t).Create(t.Context(), "/app", nil)
@@ -175,8 +192,7 @@ func TestStandbyRisesAfterItsSource(t *testing.T) {
 		m := &mirror.Mirror{Source: side(source), Target: side(standby.Cluster), Timeout: 10 * time.Second, Notify: func(mirror.Event) {}}
 		mirroring.Go(func() { _ = m.Run(ctx) }) // the standby's status shows that it runs
 		standby.want(raiseDelay+12*time.Second, health.RaiseWaiting, "its source has a lower level")
-		wantError(t, source.Server(0).RaiseLevel(ctx, newest), nil)
-		standby.wantRaiseWithin(15 * time.Second)
+		test(t, source, standby)
 	})
 }
 

@@ -71,6 +71,15 @@ func (t *Timer) Hold() {
 	t.Held = true
 }
 
+// Restart makes the delay begin no earlier than at.
+func (t *Timer) Restart(at time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if at.After(t.Upgraded) {
+		t.Upgraded = at
+	}
+}
+
 // NoteObsoleteUse records a request that the next level would reject.
 func (t *Timer) NoteObsoleteUse(what string, at time.Time) {
 	t.mu.Lock()
