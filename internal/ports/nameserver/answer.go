@@ -38,6 +38,7 @@ type query struct {
 
 	followed int  // number of aliases that were followed within the zone
 	dangling bool // the last of them points to a name that does not exist
+	unknown  bool // the server cannot tell whether the name exists
 }
 
 // respond returns the response to request, which arrived at the address local.
@@ -93,10 +94,10 @@ func (q *query) answer(opcode int, class uint16) int {
 	q.Authoritative = true
 	if len(labels) == 0 {
 		q.addTop()
-	} else if _, _, ready := q.catalog.route(labels); !ready {
-		q.Authoritative = false
+	} else if exists := q.addBelow(labels); q.unknown {
+		q.Authoritative, q.Answer, q.Extra = false, nil, nil
 		return dns.RcodeServerFailure
-	} else if !q.addBelow(labels) || q.dangling {
+	} else if !exists || q.dangling {
 		q.Ns = append(q.Ns, q.soa())
 		return dns.RcodeNameError
 	}
@@ -145,6 +146,7 @@ func (q *query) addBelow(labels []string) bool {
 	}
 	services, labels, ready := q.catalog.route(labels)
 	if services == nil || !ready {
+		q.unknown = !ready
 		return false
 	}
 	last := len(labels) - 1
@@ -161,12 +163,12 @@ func (q *query) addBelow(labels []string) bool {
 		if strings.HasPrefix(labels[0], "_") {
 			return true // a name such as _tcp.service also exists without records
 		}
-		if s := services.find(labels[0]); s != nil {
+		if s := q.find(services, labels[0]); s != nil {
 			q.addGroup(&s.group)
 			return true
 		}
 	case 2:
-		if g := services.findBelow(labels[0], labels[1]); g != nil {
+		if g := q.findBelow(services, labels[0], labels[1]); g != nil {
 			q.addGroup(g)
 			return true
 		}
@@ -174,9 +176,16 @@ func (q *query) addBelow(labels []string) bool {
 	return false
 }
 
+// find returns the service in c with the given label, or nil.
+func (q *query) find(c *catalog, label string) *service {
+	s, known := c.find(label)
+	q.unknown = !known
+	return s
+}
+
 // findBelow returns the instances for a two-label name such as eu.web or the RFC 2782 form
 // _web._tcp. It returns nil if the name does not exist.
-func (c *catalog) findBelow(first, second string) *group {
+func (q *query) findBelow(c *catalog, first, second string) *group {
 	name, byProtocol := strings.CutPrefix(first, "_")
 	if byProtocol {
 		first, byProtocol = strings.CutPrefix(second, "_")
@@ -185,7 +194,7 @@ func (c *catalog) findBelow(first, second string) *group {
 		}
 		second = name
 	}
-	s := c.find(second)
+	s := q.find(c, second)
 	switch {
 	case s == nil:
 		return nil
@@ -238,9 +247,9 @@ func (q *query) addAlias(target string) {
 	if labels, _ := q.catalog.below(target); len(labels) > 0 && !loops && len(q.Answer) < aliasesMax && q.qtype != dns.TypeCNAME {
 		q.name = target
 		q.followed++
-		if _, _, ready := q.catalog.route(labels); ready && !q.addBelow(labels) {
-			q.dangling = true
-		}
+		exists := q.addBelow(labels)
+		// The alias is a valid response even if its target is unknown.
+		q.dangling, q.unknown = q.dangling || !exists && !q.unknown, false
 	}
 }
 

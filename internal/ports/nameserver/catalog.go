@@ -63,8 +63,11 @@ func (r *registered) isCurrent() bool { return r != nil && time.Since(r.checked)
 
 // publish updates r.service, if published is known and has changed.
 func (r *registered) publish(published []bool, domain string) {
+	if published == nil {
+		return
+	}
 	r.checked = time.Now()
-	if published == nil || slices.Equal(published, r.published) {
+	if slices.Equal(published, r.published) {
 		return
 	}
 	var shown []recipes.ServiceInstance
@@ -160,10 +163,11 @@ func (c *catalog) loaded() bool {
 	return c.cache != nil
 }
 
-// find returns the service with the given label, or nil.
-func (c *catalog) find(label string) *service {
-	if found, known := c.lookUp(label); known {
-		return found
+// find returns the service with the given label, or nil. known is false if the service is
+// registered, but the server cannot yet tell whether it is published.
+func (c *catalog) find(label string) (_ *service, known bool) {
+	if found, cached := c.lookUp(label); cached {
+		return found, true
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -171,18 +175,18 @@ func (c *catalog) find(label string) *service {
 	if r == nil {
 		r = &registered{all: c.instances(label)}
 		if len(r.all) == 0 {
-			return nil
+			return nil, true
 		}
 		c.services[label] = r
 	}
 	if !r.isCurrent() {
 		r.publish(c.published(r.all), c.domain)
 	}
-	return r.service
+	return r.service, r.published != nil
 }
 
-// lookUp is like find, but reports known = false instead of building anything.
-func (c *catalog) lookUp(label string) (_ *service, known bool) {
+// lookUp is like find, but reports cached = false instead of building anything.
+func (c *catalog) lookUp(label string) (_ *service, cached bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	if r := c.services[label]; r.isCurrent() {

@@ -3,11 +3,14 @@ package nameserver_test
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/miekg/dns"
 
+	"github.com/coxswain-io/coxswain/internal/ports/nameserver"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -190,6 +193,37 @@ func TestBeforeTheServicesAreKnown(t *testing.T) {
 	if want := "coxswain_dns_answers_total{code=\"NOERROR\"} 1\ncoxswain_dns_answers_total{code=\"SERVFAIL\"} 1\ncoxswain_dns_answers_total{code=\"REFUSED\"} 1\ncoxswain_dns_current 0\n"; metrics.String() != want {
 		t.Errorf("got %s", &metrics)
 	}
+}
+
+// loadingSource cannot tell what is published while loading is set.
+type loadingSource struct {
+	nameserver.Source
+	loading atomic.Bool
+}
+
+func (s *loadingSource) Published(paths []string) []bool {
+	if s.loading.Load() {
+		return nil
+	}
+	return s.Source.Published(paths)
+}
+
+func TestServicesAreNotAbsentWhileASnapshotLoads(t *testing.T) {
+	cluster := servertest.Start(t, 1)
+	s := &site{Cluster: cluster, client: cluster.Client(t), dns: listen(t)}
+	source := &loadingSource{Source: cluster.Server(0)}
+	s.put(t, "asked", "a", instance(1))
+	s.put(t, "web", "a", instance(2))
+	s.dns.Follow(source)
+	s.await(t, "asked.service.coxswain A", "10.0.0.1")
+	source.loading.Store(true)
+	for name, want := range map[string]string{"asked": "10.0.0.1", "web": "SERVFAIL", "a.web": "SERVFAIL", "none": "NXDOMAIN"} {
+		if got := s.ask(t, name+".service.coxswain A"); got != want {
+			t.Errorf("%s: got %s, want %s", name, got, want)
+		}
+	}
+	source.loading.Store(false)
+	s.await(t, "web.service.coxswain A", "10.0.0.2")
 }
 
 func TestMovedServicesAreNotAbsent(t *testing.T) {
