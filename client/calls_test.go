@@ -98,7 +98,7 @@ func TestCreateOptionsChooseTheMode(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		for _, bad := range [][]CreateOption{{Ephemeral(), Container()}, {Ephemeral(), TTL(time.Second)}, {Container(), Sequential()}, {TTL(0)}, {TTL(time.Microsecond)}, {TTL(-time.Second)}} {
+		for _, bad := range [][]CreateOption{{Ephemeral(), Container()}, {Ephemeral(), TTL(time.Second)}, {Container(), Sequential()}, {Ephemeral(), Provisional()}, {TTL(0)}, {TTL(time.Microsecond)}, {TTL(-time.Second)}} {
 			if _, _, err := c.Create(t.Context(), "/n", nil, bad...); !errors.Is(err, ErrBadArguments) || !NotApplied(err) {
 				t.Errorf("got %v", err)
 			}

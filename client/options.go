@@ -112,7 +112,8 @@ func ContainerParents() CreateOption { return flagged(znode.CreateContainers) }
 // Provisional makes the persistent nodes that the call creates, including [Parents], last only
 // while they have children. Unlike a [Container], such a node stays once someone sets its data or
 // ACL. Its [Stat].Kind is [KindContainer] until then. With [Container], it changes only that node,
-// and not its parents. Below feature level 16, the option has no effect.
+// and not its parents. It cannot be combined with [Ephemeral], and has no effect below feature
+// level 16.
 func Provisional() CreateOption {
 	return createOption(func(o *createOptions) { o.provisional = true })
 }
@@ -146,6 +147,9 @@ func (o *createOptions) op(path string, data []byte) Op {
 	case !ok:
 		op.err = &znode.Error{Code: znode.CodeBadArguments, Path: path,
 			Detail: "Ephemeral, Container and TTL are mutually exclusive, as are Container and Sequential"}
+	case o.provisional && o.shape&shapeEphemeral != 0:
+		op.err = &znode.Error{Code: znode.CodeBadArguments, Path: path,
+			Detail: "an ephemeral node cannot be Provisional; use ContainerParents for its parents"}
 	case o.shape&shapeTTL != 0:
 		op.op.TTLMS = o.lifetime.Milliseconds()
 	}
