@@ -15,13 +15,16 @@ import (
 var skipUnreadableOption = parse.Flag("", "skip-unreadable", "omit the nodes that you may not read, instead of reporting them")
 
 // subtree is [call.listSubtree] with a warning on stderr if unreadable nodes were skipped. Without
-// --skip-unreadable, the command then finishes its output but exits with [exitNoAnswer].
+// --skip-unreadable, the command then finishes its output but exits with [exitNoAnswer]. In a
+// script, which has no status per command, it fails.
 func (c *call) subtree(root string, visit func(client.Entry) error, with ...client.ReadOption) (client.Zxid, error) {
 	z, complete, err := c.checkedSubtree(root, visit, with...)
 	switch {
 	case err != nil || complete:
 	case c.Has(skipUnreadableOption.Long):
 		c.out.Note("skipped unreadable nodes below %s; tree shows them", parse.Quote(root))
+	case c.shell.mode == script:
+		return z, unreadableBelow(root)
 	default:
 		c.out.Note("the result is incomplete: %v", unreadableBelow(root))
 		c.shell.status = exitNoAnswer
