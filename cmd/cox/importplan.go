@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -56,6 +57,7 @@ type importStep struct {
 	mzxid  client.Zxid // the existing node's mzxid, which guards against concurrent changes
 	bytes  int         // estimated size of the operation
 	acl    bool        // set the existing node's ACL to the file's
+	lasts  bool        // create a persistent node in place of a container; see keepAboveQueues
 
 	counters znode.Counters
 	key      export.Key  // from the file
@@ -83,7 +85,8 @@ func (p *importPlan) make() error {
 	}
 	p.inUse = map[string]bool{}
 	var deletes []importStep
-	node := -1 // index in the file
+	configured := map[string]int{} // see keepAboveQueues
+	node := -1                     // index in the file
 	for pair, err := range export.Compare(p.existing(), p.file.Nodes()) {
 		if err != nil {
 			return err
@@ -119,6 +122,9 @@ func (p *importPlan) make() error {
 				return err
 			}
 			p.steps = append(p.steps, step)
+			if step.change == created && pair.New.Kind == client.KindContainer {
+				p.keepAboveQueues(pair.New, configured)
+			}
 		}
 		p.bytes += step.bytes
 		if p.dryRun && p.conflict == 0 {
@@ -132,6 +138,25 @@ func (p *importPlan) make() error {
 	slices.Reverse(deletes) // delete children before their parents
 	p.steps = append(p.steps, deletes...)
 	return p.report()
+}
+
+// keepAboveQueues makes containers with data or an ACL persistent if they lie above a queue. An export
+// from feature level 15, which kept them, does not say whether someone stored those settings. n is the
+// container that the last step creates, and configured holds the steps of the earlier ones by path.
+func (p *importPlan) keepAboveQueues(n *export.Node, configured map[string]int) {
+	path := p.file.Path(n)
+	if len(n.Data) > 0 || n.ACL != nil {
+		configured[path] = len(p.steps) - 1
+	}
+	if !layout.MayHoldItems(path) {
+		return
+	}
+	for path = nodepath.Parent(path); path != "/"; {
+		path = nodepath.Parent(path)
+		if i, ok := configured[path]; ok {
+			p.steps[i].lasts = true
+		}
+	}
 }
 
 // change decides what to do with a node and updates the counts.

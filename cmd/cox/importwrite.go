@@ -155,12 +155,12 @@ func (p *importPlan) operations(s *importStep) ([]client.Op, error) {
 	if n.Path == "" {
 		options = append(options, client.Parents())
 	}
-	switch n.Kind {
-	case client.KindContainer:
+	switch {
+	case n.Kind == client.KindContainer && !s.lasts:
 		// An export does not say who asked for a container. Provisional keeps what is stored in it
 		// later, as a recipe's parent would.
 		options = append(options, client.Container(), client.Provisional())
-	case client.KindTTL:
+	case n.Kind == client.KindTTL:
 		options = append(options, client.TTL(time.Duration(n.TTLMS)*time.Millisecond))
 	}
 	create := s.withCounters(data(&n, client.CreateOp(s.path, n.Data, options...)))
