@@ -85,6 +85,9 @@ func (n *Node) lingerMS() int64 {
 	return b.FullMS() - b.RefilledMS + bucketLingerMS
 }
 
+// IsProvisionalBucket reports whether n is a rate limiter's node that goes once it is idle.
+func (n *Node) IsProvisionalBucket() bool { return n.lingerMS() > 0 }
+
 // setBucketRole sets the role of a container that holds a token bucket, which must not be in the
 // tree yet. An explicit container loses that role, because it is what importing an export makes of
 // a provisional bucket.

@@ -95,11 +95,14 @@ func (t *Tree) markQueue(parent *Node, path string) *Node {
 // MarkWatched records that a ZooKeeper client watches the children of the node at path. Some
 // ZooKeeper libraries fail if such a container disappears early, so no write evicts it.
 func (t *Tree) MarkWatched(path string) {
-	if n := t.Get(path); n != nil && n.rare().role != 0 && !n.hasRole(roleZooKeeper) {
+	if n := t.Get(path); n != nil && n.IsUnwatched() {
 		t.addRole(n, roleZooKeeper)
 		t.keep()
 	}
 }
+
+// IsUnwatched reports whether [Tree.MarkWatched] would change n.
+func (n *Node) IsUnwatched() bool { return n.rare().role != 0 && !n.hasRole(roleZooKeeper) }
 
 // AssignRoles gives every container a role when the cluster reaches level 16.
 func (t *Tree) AssignRoles() {
@@ -112,11 +115,12 @@ func (t *Tree) inferRole(n *Node) Role {
 	role := roleParent
 	// A parent is created without data, so data at version 0 shows an explicit container. Curator's
 	// PersistentTtlNode also updates its container, which has a TTL node as its only child. Level 15
-	// keeps a container with data for as long as it has queues, so the raise must not endanger that.
+	// keeps a container with data or an ACL for as long as it has queues, so the raise must not endanger
+	// that.
 	if n.data.len() > 0 && (n.version == 0 || t.hasOnlyTTLChild(n)) && !t.hasQueueBelow(n) {
 		role = roleExplicit
 	}
-	if n.rare().aversion > 0 {
+	if n.rare().aversion > 0 || n.acl() != nil && t.hasQueueBelow(n) {
 		role |= roleACLSet
 	}
 	if layout.MayHoldItems(n.at.path) && n.Created() > 0 {

@@ -86,9 +86,11 @@ func (r *Reaper) changed(st *state.State, change *znode.Change, foreign bool) {
 }
 
 // Watch records that a ZooKeeper client watches the children of n, which may be nil. It returns
-// true if n is a container that was not yet known to have ZooKeeper clients. The caller must then
-// tell the other servers.
-func (r *Reaper) Watch(n *znode.Node) bool { return r.mark(n, zooKeeper) }
+// true if n is a container that this server or the replicated state did not know to have ZooKeeper
+// clients. The caller must then tell the other servers.
+func (r *Reaper) Watch(n *znode.Node) bool {
+	return r.mark(n, zooKeeper) || n != nil && n.Kind() == znode.Container && n.IsUnwatched()
+}
 
 func (r *Reaper) mark(n *znode.Node, u use) (changed bool) {
 	if n == nil || n.Kind() != znode.Container {
@@ -122,7 +124,7 @@ func (r *Reaper) Restored(st *state.State) {
 
 // isNative reports whether no ZooKeeper client can depend on a container. The caller holds r.mu.
 func (r *Reaper) isNative(n *znode.Node) bool {
-	return r.uses[n.Path()] == native && (!r.Timing.ZooKeeperPort || n.Expiry().Czxid > r.restored)
+	return r.uses[n.Path()] == native && (!r.Timing.ZooKeeperPort || n.Expiry().Czxid > r.restored || n.IsProvisionalBucket())
 }
 
 // isDue reports whether an expired container should be deleted now. The caller holds r.mu.

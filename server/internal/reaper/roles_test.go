@@ -8,6 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/kv"
 	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -203,16 +204,56 @@ func TestImportedEmptyQueueStays(t *testing.T) {
 }
 
 // Level 15 keeps the container's last queue, and thereby the container.
-func TestRaiseKeepsContainerWithDataAboveQueues(t *testing.T) {
-	s := newSite(t, state.LevelFloor)
-	s.must(s.multi(0, znode.Op{Kind: znode.OpCreate, Path: "/app", Mode: znode.ModeContainer, Data: []byte("settings")}))
-	s.finish("/app", 1)
+func TestRaiseKeepsContainerWithSettingsAboveQueues(t *testing.T) {
+	for name, app := range map[string]znode.Op{
+		"data": {Data: []byte("settings")},
+		"ACL":  {ACL: access.List{{Perms: access.All &^ access.Admin, ID: readOnly[0].ID}}},
+	} {
+		s := newSite(t, state.LevelFloor)
+		app.Kind, app.Path, app.Mode = znode.OpCreate, "/app", znode.ModeContainer
+		s.must(s.multi(0, app))
+		s.finish("/app", 1)
+		s.raise()
+		s.freeBytes = 0
+		s.run(3000)
+		if !s.exists("/app") || s.exists("/app/0") {
+			t.Errorf("%s: the nodes are %q, want only the container", name, s.export())
+		}
+	}
+}
+
+func (s *site) raise() {
 	var b state.Batch
 	b.Raise(state.LevelFloor, state.LevelNewest, state.ClusterID{1})
 	s.apply(&b)
-	s.freeBytes = 0
-	s.run(3000)
-	if !s.exists("/app") || s.exists("/app/0") {
-		t.Errorf("the nodes are %q, want only the container", s.export())
+}
+
+func TestWatchFromBeforeTheRaiseIsReplicatedAgain(t *testing.T) {
+	s := newSite(t, state.LevelFloor)
+	s.finish("/app", 1)
+	const items = "/app/0/items"
+	watch := func() bool { return s.Watch(s.st.Tree().Get(items)) }
+	if !watch() || watch() {
+		t.Fatal("only the first watch should be replicated")
+	}
+	s.raise()
+	if !watch() {
+		t.Fatal("the watch is not replicated, although the queue's role lacks it")
+	}
+	var b state.Batch
+	b.Watching(items)
+	s.apply(&b)
+	if watch() {
+		t.Error("the watch is replicated twice")
+	}
+}
+
+func TestLoadedLimiterGoesBesideZooKeeperPort(t *testing.T) {
+	l := newLeader(t, state.LevelNewest)
+	bucket := tokenbucket.Bucket{Rate: 1, Burst: 1, Level: 1}
+	l.write(-2*znode.ContainerUnusedMS, znode.Op{Kind: znode.OpCreate, Path: "/limiter", Data: bucket.Encode(), Provisional: true})
+	l.Timing.ZooKeeperPort, l.restored = true, 1
+	if deleted := l.sweep(); deleted != 1 {
+		t.Errorf("%d nodes were deleted, want the idle limiter", deleted)
 	}
 }
