@@ -163,6 +163,19 @@ func TestImportProtectsClosedSubtree(t *testing.T) {
 	}
 }
 
+// An existing node's ACL protects imported data only if the import keeps that ACL.
+func TestImportCountsOnlyAnACLThatStays(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.Start(t, 1)
+	const file = `{"coxswain_export":2,"root":"/secret","logins_required":true}` + "\n" +
+		`{"path":".","data":"new"}` + "\n" + `{"end":{"zxid":"0x1"}}` + "\n"
+	mustCox(t, cluster, "", "create", "/secret", "old", "ip:127.0.0.1:cdrwa")
+	if status, _, stderr := cox(cluster, file, "import", "--replace", "--delete-acls", "-"); status != exitFailed || !strings.Contains(stderr, "less protected") {
+		t.Errorf("exit status %d, %s", status, stderr)
+	}
+	mustCox(t, cluster, file, "import", "--replace", "-")
+}
+
 func TestImportLeavesUnchangedParentAlone(t *testing.T) {
 	t.Parallel()
 	source, target := servertest.Start(t, 1), servertest.Start(t, 1)

@@ -3,6 +3,7 @@ package state
 import (
 	"bytes"
 	"math/rand/v2"
+	"sync"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -98,6 +99,26 @@ func TestUploadEqualsWholeWrite(t *testing.T) {
 			t.Errorf("seed %d: the states differ at zxid %d", seed, parted.s.Zxid())
 		}
 		parted.wantUploadBytes(0)
+	}
+}
+
+func TestSnapshotIgnoresLaterParts(t *testing.T) {
+	r := newReplicaAt(t, LevelNewest)
+	id := r.open(10_000)
+	front := r.upload(1, "", "", largeCreate(1, "/a"))
+	r.upload(2, "", "", largeCreate(2, "/b"))
+	snapshot, digest := r.s.Snapshot(), r.s.Digest()
+	defer snapshot.Close()
+	r.do(func(b *Batch) { b.Part(2, testPartBytes, []byte("more")) })
+	r.joinWrite(1, id, front)
+	var saved bytes.Buffer
+	if err := snapshot.WriteTo(&saved, new(sync.Mutex), nil); err != nil {
+		t.Fatal(err)
+	}
+	r.load(saved.Bytes())
+	r.wantUploadBytes(2 * testPartBytes)
+	if r.s.Digest() != digest {
+		t.Error("the snapshot differs from the state at its start")
 	}
 }
 
