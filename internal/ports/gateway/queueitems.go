@@ -258,7 +258,7 @@ func getItems(r *request) error {
 	if err != nil {
 		return err
 	}
-	var ready []recipes.ItemInfo
+	var ready, unranked []recipes.ItemInfo
 	answer := itemsJSON{Queue: path, Items: []listedItemJSON{}, Next: map[string]string{}}
 	listed, after := map[recipes.ItemState][]recipes.ItemInfo{}, r.query.Get("after")
 	for item, err := range recipes.NewQueue(r.client, path).Items(r.ctx) {
@@ -276,18 +276,21 @@ func getItems(r *request) error {
 		if only != "" && only != string(group) {
 			continue
 		}
-		if group == recipes.ItemReady {
-			// An item without a rank has become ready since the ranks were read. Rank it last.
-			if rank[item.Name] == 0 && len(rank) < readyListedMax {
-				rank[item.Name] = len(rank) + 1
-			}
-			if rank[item.Name] > rank[after] {
-				ready = append(ready, item)
-			}
-		} else if itemCursor(item) > after {
-			listed[group] = addToPage(listed[group], item)
+		switch {
+		case group == recipes.ItemReady && rank[item.Name] > 0:
+			ready = append(ready, item)
+		case group == recipes.ItemReady:
+			unranked = insertAmongFirst(unranked, item, readyListedMax-len(rank), byPriorityAndAge)
+		case itemCursor(item) > after:
+			// The extra item shows that there is another page.
+			listed[group] = insertAmongFirst(listed[group], item, itemsPerState+1, byCursor)
 		}
 	}
+	// An item has no rank if its queue is paused, or if it became ready after the ranks were read.
+	for _, item := range unranked {
+		rank[item.Name] = len(rank) + 1
+	}
+	ready = slices.DeleteFunc(append(ready, unranked...), func(item recipes.ItemInfo) bool { return rank[item.Name] <= rank[after] })
 	slices.SortFunc(ready, func(a, b recipes.ItemInfo) int { return cmp.Compare(rank[a.Name], rank[b.Name]) })
 	listed[recipes.ItemReady] = ready
 	for _, state := range slices.Sorted(maps.Keys(listed)) {
@@ -322,14 +325,17 @@ func itemCursor(item recipes.ItemInfo) string {
 	return item.Name
 }
 
-// addToPage inserts item in cursor order. It keeps one extra item, to detect that there is another
-// page.
-func addToPage(page []recipes.ItemInfo, item recipes.ItemInfo) []recipes.ItemInfo {
-	at, _ := slices.BinarySearchFunc(page, itemCursor(item), func(other recipes.ItemInfo, cursor string) int {
-		return cmp.Compare(itemCursor(other), cursor)
-	})
-	page = slices.Insert(page, at, item)
-	return page[:min(len(page), itemsPerState+1)]
+func byCursor(a, b recipes.ItemInfo) int { return cmp.Compare(itemCursor(a), itemCursor(b)) }
+
+func byPriorityAndAge(a, b recipes.ItemInfo) int {
+	return cmp.Or(cmp.Compare(a.Priority, b.Priority), cmp.Compare(a.Stat.Czxid, b.Stat.Czxid), cmp.Compare(a.Name, b.Name))
+}
+
+// insertAmongFirst inserts item into the sorted items, and keeps at most limit of them.
+func insertAmongFirst(items []recipes.ItemInfo, item recipes.ItemInfo, limit int, order func(a, b recipes.ItemInfo) int) []recipes.ItemInfo {
+	at, _ := slices.BinarySearchFunc(items, item, order)
+	items = slices.Insert(items, at, item)
+	return items[:min(len(items), limit)]
 }
 
 // deliveryRanks maps the names of a queue's next ready items to their positions in delivery order,

@@ -118,6 +118,31 @@ func TestQueueListsReadyItemsInDeliveryOrder(t *testing.T) {
 	})
 }
 
+func TestQueueListPagesThroughAPausedQueue(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, sites := upToDate(t, 1)
+		s := sites[0]
+		const count = 2*50 + 10
+		for i := range count - 1 {
+			s.expect(t, 201, "POST /v1/queues/q", strconv.Itoa(1+i))
+		}
+		s.expect(t, 201, "POST /v1/queues/q?priority=1", "0")
+		s.expect(t, 204, "PUT /v1/queues/q/pause", "")
+		var items []listedItem
+		after := ""
+		for range 3 {
+			page := s.items(t, "GET /v1/queues/q/items?state=ready"+after)
+			items = append(items, page.Items...)
+			after = "&after=" + page.Next["ready"]
+		}
+		for i := range count {
+			if len(items) != count || items[i].Text != strconv.Itoa(i) || after != "&after=" {
+				t.Fatalf("got %+v, then %s", items, after)
+			}
+		}
+	})
+}
+
 func TestQueueListsDelayedItemsSoonestFirst(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		_, sites := upToDate(t, 1)
