@@ -16,6 +16,7 @@ SLACK = 1.0  # by how much the tokens' due time must recede to show that others 
 # The server lets a request reserve behind a backlog of 30 s plus a tenth of the time that it has
 # waited. A request that may last this many times the backlog therefore gets its turn.
 BACKLOGS = 11
+WAIT_MAX = 1e6  # seconds; a tiny rate would otherwise exceed the longest duration that the server parses
 
 
 class RateLimiter:
@@ -52,7 +53,7 @@ class RateLimiter:
                         break
                     due = min(due, now + needed)
                     if now + needed > due + SLACK:  # only a long request can queue behind the others
-                        longest = max(BACKLOGS * needed, POLL)
+                        longest = min(max(BACKLOGS * needed, POLL), WAIT_MAX)
                     # The limit may be raised meanwhile, or others may reserve, so a long wait asks again.
                     pause = min(needed - longest / 2, max(now - began, SLACK), POLL)
                     await _pause(transport, min(max(pause, PAUSE_MIN), left))

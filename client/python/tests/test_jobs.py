@@ -141,7 +141,12 @@ async def test_close_ends_a_wait_for_tokens(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize(
-    ("retry_ms", "want"), [([28_000, 30_000], [20, 20, 330]), ([28_000, 27_000], [20, 20, 20])]
+    ("retry_ms", "want"),
+    [
+        ([28_000, 30_000], [20, 20, 330]),
+        ([28_000, 27_000], [20, 20, 20]),
+        ([28_000, 10**15], [20, 20, 1e6]),  # paused with a tiny rate
+    ],
 )
 def test_wait_for_tokens_sends_a_long_request_only_if_overtaken(
     monkeypatch: pytest.MonkeyPatch, retry_ms: list[int], want: list[int]
