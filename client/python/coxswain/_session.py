@@ -125,6 +125,16 @@ class Session:
     def remaining(self) -> float:
         return self._renewed + self.ttl * VALID_SHARE - now()
 
+    @property
+    def overdue(self) -> bool:
+        """Whether the periodic renewal is due or unconfirmed, so that blocking the loop could lose holds."""
+        return self._until_renewal() <= 0
+
+    async def catch_up(self) -> None:
+        """Return once a renewal has been confirmed or has failed."""
+        with suppress(Error):  # the periodic renewal logs the same errors
+            await self._renew(lane=Lane.URGENT)
+
     async def grant(self, token: str) -> Grant:
         """Track a hold that the server has granted. The response may be older than the TTL."""
         while self.remaining() <= 0 and not self.ended.is_set():
@@ -198,9 +208,12 @@ class Session:
         for grant in self.grants:
             grant.valid()
 
+    def _until_renewal(self) -> float:
+        return self._renewed + self.ttl / 3 - now()
+
     async def _keep_renewing(self) -> None:
         while True:
-            await asyncio.sleep(self._renewed + self.ttl / 3 - now())
+            await asyncio.sleep(self._until_renewal())
             try:
                 await self._renew(lane=Lane.URGENT)
             except Error as e:

@@ -43,6 +43,8 @@ class Worker:
         self._dispatcher = Dispatcher(sessions, self.policy, self)
         self._ready: asyncio.Queue[Job | None] = asyncio.Queue()  # for the idle slots; None ends them
         self._started: dict[Item, Job] = {}
+        self._deferred: list[Job] = []  # until the session has been renewed
+        self._renewed_for: Job | None = None  # starts even if its renewal was slow, so that none starves
         self._stop, self._stopped = stop, False
         self._watcher: asyncio.Task[object] | None = None  # closing the client cancels it
 
@@ -97,6 +99,10 @@ class Worker:
         while (job := await self._ready.get()) and not self.aborted:
             if not job.grant.valid():
                 self._dispatcher.finish(job, "refund")
+                continue
+            # The slots wake in one iteration of the loop, so the times for which they block it add up.
+            if job.grant.session.overdue and job is not self._renewed_for:
+                self._defer(job)
                 continue
             if job.contender.state.get("suspect"):
                 message = "job %s was interrupted before; taking no other while it runs, for up to %g s"
@@ -175,6 +181,19 @@ class Worker:
         self._return(list(dispatcher.running), refunds)
         # Closing the client would make a claim count, even that of a take in flight.
         await dispatcher.until(lambda: dispatcher.drained and not dispatcher.taking, RELEASE_WAIT)
+
+    def _defer(self, job: Job) -> None:
+        """Start job after a renewal of its session."""
+
+        def resume(_: object) -> None:
+            jobs, self._deferred, self._renewed_for = self._deferred, [], job
+            for each in jobs:
+                if each in self._dispatcher.running:  # unless the stop has returned it
+                    self.start(each)
+
+        if not self._deferred:
+            self._transport.spawn(job.grant.session.catch_up()).add_done_callback(resume)
+        self._deferred.append(job)
 
     def _return(self, jobs: list[Job], refunds: bool) -> None:
         self._dispatcher.gather(jobs)  # into one request

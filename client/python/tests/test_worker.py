@@ -6,6 +6,7 @@ import math
 import signal
 import sys
 import threading
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -343,3 +344,23 @@ async def test_job_wakes_few_idle_slots(cluster: Cluster) -> None:
         stop.set()
         await work
     assert waits.call_count < 500
+
+
+@in_loop
+async def test_handlers_that_block_the_loop_do_not_lose_their_batch(cluster: Cluster) -> None:
+    def block() -> None:
+        time.sleep(0.45)
+
+    async def handle(job: aio.Item) -> None:
+        block()
+        valid.append(job.valid)
+        if len(valid) == jobs:
+            stop.set()
+
+    stop, jobs = asyncio.Event(), 10  # together they block for longer than the TTL
+    valid: list[bool] = []
+    async with aio.Client(cluster.addresses, ttl=4) as client:
+        await client.transaction(*[coxswain.op.enqueue("blocking", "")] * jobs)
+        await client.consume("blocking", handle, concurrency=jobs, stop=stop)
+        assert valid == [True] * jobs
+        assert await client.queue_length("blocking") == 0

@@ -66,7 +66,7 @@ export class Dispatcher {
     return this.running.size + this.#finished.length + this.#stalled + this.#finishing === 0;
   }
 
-  /** Whether a request in flight may claim jobs. */
+  /** Whether a request in flight may claim jobs, or some that it has claimed have yet to start. */
   get taking(): boolean {
     return this.#taking && !this.#obstructed;
   }
@@ -153,13 +153,15 @@ export class Dispatcher {
       this.#noteError(error, finishes, waits);
     }
     if (waits && jobs.length === 0) await sleep(began + stepMin - performance.now(), this.stopping).catch(() => {});
-    if (take > 0) this.#taking = false;
     if (!waits) this.#finishing--;
     for (const job of jobs) {
+      // The handlers start in one turn of the event loop, so the times for which they block it add up.
+      if (job.grant.session.overdue && job.grant.valid()) await job.grant.session.catchUp();
       this.running.add(job);
       if (job.contender.state.suspect) this.#suspect = { job, timer: setTimeout(() => this.#resume(), suspectPause).unref() };
       this.listener.start(job);
     }
+    if (take > 0) this.#taking = false;
     this.wake();
   }
 

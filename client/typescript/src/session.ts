@@ -126,6 +126,16 @@ export class Session {
     return this.ttlMs * validShare - this.#renewed.elapsed();
   }
 
+  /** Whether the periodic renewal is due or unconfirmed, so that blocking the event loop now could lose the holds. */
+  get overdue(): boolean {
+    return this.#untilRenewal() <= 0;
+  }
+
+  /** Resolves once a renewal has been confirmed or has failed. */
+  async catchUp(): Promise<void> {
+    await this.#renew([], "urgent").catch(() => {}); // the periodic renewal reports the same errors
+  }
+
   /** Tracks a hold that the server has granted. The response may be older than the TTL. */
   async grant(token: string, signal?: AbortSignal): Promise<Grant> {
     while (this.remaining() <= 0) await until(this.#renew(), signal);
@@ -195,9 +205,13 @@ export class Session {
     if (this.remaining() <= 0) for (const grant of this.grants) grant.valid();
   }
 
+  #untilRenewal(): number {
+    return this.ttlMs / 3 - this.#renewed.elapsed();
+  }
+
   async #keepRenewing(): Promise<never> {
     for (;;) {
-      await sleep(this.ttlMs / 3 - this.#renewed.elapsed(), this.ended);
+      await sleep(this.#untilRenewal(), this.ended);
       try {
         await this.#renew([], "urgent");
       } catch (error) {

@@ -112,3 +112,18 @@ test("close ends a worker", async () => {
   await client.enqueue("closing", "");
   await assert.rejects(client.consume("closing", () => client.close(), { concurrency: 3 }), ClosedError);
 });
+
+test("handlers that block the event loop do not lose their batch", async () => {
+  await using client = new Client({ servers: server, ttlMs: 4000 });
+  const jobs = 10; // together they block for longer than the TTL
+  const stopping = new AbortController();
+  const valid: boolean[] = [];
+  for (let i = 0; i < jobs; i++) await client.enqueue("blocking", "");
+  const handle = (job: Item) => {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 450);
+    if (valid.push(job.valid) === jobs) stopping.abort();
+  };
+  await client.consume("blocking", handle, { concurrency: jobs, stop: stopping.signal });
+  assert.deepEqual(valid, Array(jobs).fill(true));
+  assert.equal(await client.queueLength("blocking"), 0);
+});
