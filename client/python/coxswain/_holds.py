@@ -135,8 +135,10 @@ class Hold:
         return isinstance(error, HoldLost | SessionExpired | Unavailable) and self._grant.was_lost
 
 
-def _refuse_release(_: Hold) -> bool:
-    raise RuntimeError("cannot release a job that belongs to consume; use retry or postpone")
+def _refuse_release(job: Hold) -> bool:
+    job._tried_to_end = True  # so a handler that catches the error does not acknowledge the job
+    job._end_failure = "cannot release a job that belongs to consume; use retry or postpone"
+    raise RuntimeError(job._end_failure)
 
 
 def _deletes(op: Op, node: str) -> bool:

@@ -364,3 +364,15 @@ async def test_handlers_that_block_the_loop_do_not_lose_their_batch(cluster: Clu
         await client.consume("blocking", handle, concurrency=jobs, stop=stop)
         assert valid == [True] * jobs
         assert await client.queue_length("blocking") == 0
+
+
+def test_handler_that_catches_a_refused_release_keeps_its_job(client: Client) -> None:
+    def handle(job: coxswain.Item) -> None:
+        stop.set()
+        with suppress(RuntimeError):
+            job.release()
+
+    stop = threading.Event()
+    client.enqueue("released", "")
+    client.consume("released", handle, stop=stop)
+    assert client.queue_length("released") == 1
