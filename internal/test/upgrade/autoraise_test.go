@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -30,19 +29,21 @@ func restartADayLater(ctx context.Context, t *testing.T, cluster *process.Cluste
 	check(t, errors.Join(err, os.WriteFile(file, text, 0o600), cluster.Run(i), cluster.WaitReady(ctx, i)))
 }
 
+// awaitStatus waits until the output of cox status contains words.
+func awaitStatus(ctx context.Context, t *testing.T, cox string, cluster *process.Cluster, words string) {
+	t.Helper()
+	poll.Until(ctx, t, "cox status to say "+words, func() bool {
+		// It exits with status 1 while a restarted server is catching up.
+		out, _ := coxCommand(ctx, cox, cluster, "status").Output()
+		return strings.Contains(string(out), words)
+	})
+}
+
 func TestLevelRisesByItselfUnlessHeld(t *testing.T) {
 	old, programs := releasedServer(t, releases.Latest), today(t)
-	current := filepath.Join(programs, "coxswain")
+	current, cox := filepath.Join(programs, "coxswain"), filepath.Join(programs, "cox")
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	awaitStatus := func(cluster *process.Cluster, words string) {
-		t.Helper()
-		poll.Until(ctx, t, "cox status to say "+words, func() bool {
-			// It exits with status 1 while a restarted server is catching up.
-			out, _ := exec.CommandContext(ctx, filepath.Join(programs, "cox"), "-s", cluster.Addrs()[0], "status").Output()
-			return strings.Contains(string(out), words)
-		})
-	}
 
 	held := startAtLevel(ctx, t, releases.Latest, 1, floorLevel)
 	check(t, replace(ctx, held, 0, current))
@@ -55,9 +56,9 @@ func TestLevelRisesByItselfUnlessHeld(t *testing.T) {
 		check(t, replace(ctx, cluster, i, current))
 		restartADayLater(ctx, t, cluster, i)
 	}
-	awaitStatus(cluster, "server 3 has not been upgraded")
+	awaitStatus(ctx, t, cox, cluster, "server 3 has not been upgraded")
 	check(t, replace(ctx, cluster, 2, current))
-	awaitStatus(cluster, "the feature level rises to 16 in 2")
+	awaitStatus(ctx, t, cox, cluster, "the feature level rises to 16 in 2")
 	restartADayLater(ctx, t, cluster, 2)
 	users := connectUsers(ctx, t, cluster, 8, buildProgram(t, releases.Latest, "load"))
 	users.during("automatic raise", func() {
@@ -68,6 +69,6 @@ func TestLevelRisesByItselfUnlessHeld(t *testing.T) {
 	})
 	users.close()
 
-	awaitStatus(held, "is on hold") // it has been due for longer than the other cluster
+	awaitStatus(ctx, t, cox, held, "is on hold") // it has been due for longer than the other cluster
 	checkLevel(ctx, t, held, floorLevel)
 }

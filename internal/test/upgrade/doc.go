@@ -4,7 +4,8 @@
 //	from every release    a cold upgrade while clients write: one server or three, after SIGTERM or
 //	                      SIGKILL, with and without a snapshot, and with one server dead
 //	from the latest       a rolling upgrade and rollback under 64 clients with locks and watches;
-//	                      a raise to the newest level, also beside a standby and shared recipes
+//	                      a raise to the newest level, also beside a standby and shared recipes;
+//	                      an upgrade, a hold, a rollback and a raise in one run, with a standby
 //	from an older one     a rolling upgrade, which must stop at the first server
 //
 // Servers are upgraded before clients, so the clients in command load are built with the latest

@@ -100,6 +100,11 @@ func run(t *testing.T, dir, program string, args ...string) string {
 	return string(out)
 }
 
+// coxCommand returns a command that runs the program cox against a cluster.
+func coxCommand(ctx context.Context, cox string, cluster *process.Cluster, args ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, cox, append([]string{"-s", strings.Join(cluster.Addrs(), ",")}, args...)...)
+}
+
 // start starts n servers of a program. They are stopped when the test ends.
 func start(ctx context.Context, t *testing.T, coxswain string, n int, flags ...string) *process.Cluster {
 	t.Helper()

@@ -33,7 +33,37 @@ func TestRaiseBesideStandby(t *testing.T) {
 	}
 }
 
-var limiterKind = regexp.MustCompile(`(/limiter"),"kind":"container"`)
+var limiterKind = regexp.MustCompile(`(limiter"),"kind":"container"`)
+
+// awaitMirrored waits until the standby is current and has the same nodes below root as its source,
+// and returns their number.
+func awaitMirrored(ctx context.Context, t *testing.T, cox string, source, standby *process.Cluster, root string) int {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+	defer cancel()
+	export := func(cluster *process.Cluster) (nodes []byte, complete bool) {
+		nodes, err := coxCommand(ctx, cox, cluster, "export", root).Output()
+		// Level 15 stores a limiter as a persistent node, and level 16 as a container.
+		nodes = limiterKind.ReplaceAll(nodes, []byte("$1"))
+		// The last line has the cluster's own zxid.
+		nodes, _, _ = bytes.Cut(nodes, []byte(`{"end":`))
+		return nodes, err == nil
+	}
+	var want, got []byte
+	err := poll.Wait(ctx, func() bool {
+		sourceNodes, sourceComplete := export(source)
+		standbyNodes, standbyComplete := export(standby)
+		if !sourceComplete || !standbyComplete {
+			return false
+		}
+		want, got = sourceNodes, standbyNodes
+		return slices.Equal(got, want) && coxCommand(ctx, cox, standby, "mirror", "status", "--max-lag", "1m").Run() == nil
+	})
+	if err != nil {
+		t.Fatalf("the standby has, below %s,\n%s\nwant\n%s", root, got, want)
+	}
+	return bytes.Count(got, []byte("\n")) - 1
+}
 
 func raiseBesideStandby(t *testing.T, sourceServer, standbyServer, coxProgram string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -42,7 +72,7 @@ func raiseBesideStandby(t *testing.T, sourceServer, standbyServer, coxProgram st
 	check(t, replace(ctx, source, 0, sourceServer))
 	check(t, replace(ctx, standby, 0, standbyServer))
 	command := func(cluster *process.Cluster, args ...string) *exec.Cmd {
-		return exec.CommandContext(ctx, coxProgram, append([]string{"-s", cluster.Addrs()[0]}, args...)...)
+		return coxCommand(ctx, coxProgram, cluster, args...)
 	}
 	cox := func(cluster *process.Cluster, args ...string) string {
 		t.Helper()
@@ -58,22 +88,7 @@ func raiseBesideStandby(t *testing.T, sourceServer, standbyServer, coxProgram st
 	mirrored := func(from, to *process.Cluster, step string) {
 		t.Helper()
 		writeEveryKind(ctx, t, dial(from), "/app/"+step)
-		var want, got []byte
-		err := poll.Wait(ctx, func() bool {
-			want, _ = command(from, "export", "/app").Output()
-			got, _ = command(to, "export", "/app").Output()
-			// Level 15 stores a limiter as a persistent node, and level 16 as a container.
-			want, got = limiterKind.ReplaceAll(want, []byte("$1")), limiterKind.ReplaceAll(got, []byte("$1"))
-			// The last line has the cluster's own zxid.
-			want, _, _ = bytes.Cut(want, []byte(`{"end":`))
-			got, _, _ = bytes.Cut(got, []byte(`{"end":`))
-			return slices.Equal(got, want) && strings.Contains(string(got), step) &&
-				command(to, "mirror", "status", "--max-lag", "1m").Run() == nil
-		})
-		if err != nil {
-			t.Fatalf("%s: the standby has\n%s\nwant\n%s", step, got, want)
-		}
-		t.Logf("%s: the standby has all %d nodes", step, strings.Count(string(got), "\n")-1)
+		t.Logf("%s: the standby has all %d nodes", step, awaitMirrored(ctx, t, coxProgram, from, to, "/app"))
 	}
 	from := []string{"/app", "--from", source.Addrs()[0]}
 

@@ -16,6 +16,8 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/process"
@@ -27,6 +29,8 @@ type load struct {
 
 	users      []*user
 	userWrites *workload.Writers
+	recipes    *sharedRecipes
+	pace       atomic.Int64 // nanoseconds between a user's writes, turns or jobs
 
 	owner   *client.Client // of the nodes that fill has created
 	writers *process.Writers
@@ -34,10 +38,10 @@ type load struct {
 
 func main() {
 	l := &load{servers: os.Args[1:]}
+	l.pace.Store(int64(5 * time.Millisecond)) // an unpaced load would starve the servers that restart
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		command, argument, _ := strings.Cut(lines.Text(), " ")
-		n, _ := strconv.Atoi(argument) // most commands have none
-		result, err := l.execute(context.Background(), command, n)
+		result, err := l.execute(context.Background(), command, argument)
 		if err == nil {
 			err = json.NewEncoder(os.Stdout).Encode(result)
 		}
@@ -47,8 +51,12 @@ func main() {
 	}
 }
 
-func (l *load) execute(ctx context.Context, command string, n int) (string, error) {
+func (l *load) execute(ctx context.Context, command, argument string) (string, error) {
+	n, _ := strconv.Atoi(argument) // most commands take no number
 	switch command {
+	case "pace":
+		l.pace.Store(int64(time.Duration(n) * time.Millisecond))
+		return "", nil
 	case "connect-users":
 		return l.connectUsers(ctx, n)
 	case "start-users":
@@ -57,6 +65,13 @@ func (l *load) execute(ctx context.Context, command string, n int) (string, erro
 		return l.stopUsers(ctx)
 	case "close-users":
 		return l.closeUsers(ctx)
+	case "start-recipes":
+		l.startRecipes(ctx, argument)
+		return "", nil
+	case "await-recipes":
+		return l.recipes.awaitProgress(ctx)
+	case "stop-recipes":
+		return l.recipes.stop(ctx)
 	case "fill":
 		return "", l.fill(ctx)
 	case "grow-log":

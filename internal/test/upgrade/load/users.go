@@ -102,7 +102,7 @@ func (l *load) startUsers(ctx context.Context) (string, error) {
 		clients = append(clients, u.c)
 	}
 	l.userWrites = &workload.Writers{
-		Every:   5 * time.Millisecond, // an unpaced load would starve the servers that restart
+		Every:   time.Duration(l.pace.Load()),
 		Written: func(ctx context.Context, i int, stat client.Stat) error { return l.users[i].receive(ctx, stat) },
 	}
 	return "", l.userWrites.Start(ctx, root+"/node-", clients)
