@@ -32,7 +32,8 @@
 // therefore takes two commits.
 //
 // Links that have forced the window below 128 KiB count as narrow, however long the server is idle,
-// until the window has reached 512 KiB. Meanwhile it at most doubles per commit.
+// until the window has reached 512 KiB. Meanwhile it at most doubles per commit. One slow commit may
+// be a stall, so it counts for only a minute, unless a later one takes over half the target time.
 //
 // No guarantee depends on the window's size.
 package bulk

@@ -71,7 +71,8 @@ type Window struct {
 
 	mu         sync.Mutex
 	size       int
-	narrow     bool // see sizeNarrow and sizeWide
+	narrow     bool      // see sizeNarrow and sizeWide
+	suspectAt  time.Time // when one commit made the links narrow; zero once a later one has confirmed it
 	inFlight   int
 	delivered  int       // total bytes of the permits that were committed
 	activeAt   time.Time // when the latest permit ended
@@ -207,6 +208,11 @@ func (p *Permit) End(entryBytes int) {
 
 func (w *Window) idleFor(d time.Duration) bool { return w.inFlight == 0 && time.Since(w.activeAt) > d }
 
+// isNarrow reports w.narrow, unless that rests on one old commit, which may have been a stall.
+func (w *Window) isNarrow() bool {
+	return w.narrow && (w.suspectAt.IsZero() || time.Since(w.suspectAt) <= staleAfter)
+}
+
 func (w *Window) currentSize() int {
 	switch {
 	case w.idleFor(staleAfter):
@@ -224,7 +230,7 @@ func (w *Window) admissible(r Request) int {
 	switch {
 	case r.Bytes <= free,
 		r.Disconnected && w.inFlight+r.Bytes <= disconnectedWindows*size,
-		r.Disconnected && w.inFlight+r.Bytes <= disconnectedBytesMin && !w.narrow,
+		r.Disconnected && w.inFlight+r.Bytes <= disconnectedBytesMin && !w.isNarrow(),
 		w.inFlight == 0 && (!r.Divisible || !r.Started && r.Bytes <= min(2*size, wholeMax)):
 		return r.Bytes
 	case !r.Divisible, !r.Started && r.Bytes <= size:
@@ -262,6 +268,10 @@ func (w *Window) resize(p *Permit, took time.Duration) {
 		growth = max(growth, float64(backlog)/float64(max(took-p.smallCommit, 1)))
 	}
 	growth = min(growth, growthMax)
+	w.narrow = w.isNarrow()
+	if took > target/2 && p.at.After(w.suspectAt) {
+		w.suspectAt = time.Time{}
+	}
 	if w.narrow {
 		growth = min(growth, narrowGrowthMax)
 	}
@@ -269,8 +279,10 @@ func (w *Window) resize(p *Permit, took time.Duration) {
 	size := int(float64(delivered) * growth)
 	size = min(max(size, sizeMin), sizeMax)
 	switch {
+	case took > target && size < sizeNarrow && !w.narrow:
+		w.size, w.narrow, w.suspectAt = size, true, time.Now()
 	case took > target:
-		w.size, w.narrow = size, w.narrow || size < sizeNarrow
+		w.size = size
 	case size > w.size:
 		w.size, w.narrow = size, w.narrow && size < sizeWide
 	}

@@ -207,6 +207,23 @@ func TestWindowRemembersNarrowLinkBehindShaper(t *testing.T) {
 	}
 }
 
+func TestWindowForgetsOneStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &link{rate: 100 * megabyte, round: time.Millisecond}
+		w := l.newWindow()
+		stalled := []*Permit{w.Admit(Request{Bytes: 10_000}), w.Admit(Request{Bytes: 10_000})}
+		for _, p := range stalled {
+			time.Sleep(time.Second)
+			p.End(p.Bytes())
+		}
+		l.write(w, 10_000)
+		time.Sleep(2 * staleAfter)
+		if w.AdmitWhole(Request{Bytes: megabyte, Divisible: true, Disconnected: true}) == nil {
+			t.Error("a disconnected client's megabyte was not admitted")
+		}
+	})
+}
+
 func TestWindowIsNotMisledByFirstBurst(t *testing.T) {
 	for _, burst := range []int{32 << 10, 64 << 10, 128 << 10} {
 		synctest.Test(t, func(t *testing.T) {
