@@ -53,7 +53,7 @@ func (c Checkpoint) Complete() bool { return c.Next == "" }
 // "/".
 //
 //	batch [b16 source, s path, [b16 upstream…], u fence, from, to, s listed, t current, [delta…],
-//	       u level, [[b16 hash, u sequence]…]]
+//	       u level, [[b16 hash, u sequence]…], u forgotten]
 //	delta [u op, s path, i created, b? data, i version, i aversion, i ctime, i mtime, u kind,
 //	       i ttl, acl, t private, t namespaced, u role, i lease, u czxid, u mzxid, i left]
 //	stamp [u op, s path, i age, u czxid, u mzxid, u pzxid]
@@ -71,6 +71,10 @@ type MirrorBatch struct {
 	// The following fields are absent below feature level 11.
 	Level uint64      // the lowest feature level of Source and Upstream; 0 if below 11
 	Keys  []MirrorKey // idempotency keys of the subtree's writes between From and To
+
+	// Forgotten is the fence of the latest promotion of Path whose record Source has forgotten, or an
+	// upper bound for it. It is absent if there is none, and below feature level 16.
+	Forgotten znode.Zxid
 }
 
 // A MirrorKey is an idempotency key that was used in the source of a mirror.
@@ -177,8 +181,8 @@ func decodeDelta(d *Decoder, rules feature.Rules) (v znode.Delta) {
 
 // AppendMirrorBatch appends b, which is also the result of a Changes request.
 func AppendMirrorBatch(dst []byte, b *MirrorBatch) []byte {
-	extended := b.Level != 0 || len(b.Keys) > 0
-	dst = AppendArray(dst, optional(batchFields, 2, extended))
+	extended := b.Level != 0 || len(b.Keys) > 0 || b.Forgotten != 0
+	dst = AppendArray(dst, optional(optional(batchFields, 2, extended), 1, b.Forgotten != 0))
 	dst = AppendString(AppendBytes(dst, b.Source[:]), b.Path)
 	dst = AppendUint(appendClusters(dst, b.Upstream), uint64(b.Fence))
 	dst = appendCheckpoint(appendCheckpoint(dst, b.From), b.To)
@@ -191,6 +195,9 @@ func AppendMirrorBatch(dst []byte, b *MirrorBatch) []byte {
 		for _, k := range b.Keys {
 			dst = AppendUint(AppendBytes(AppendArray(dst, 2), k.Hash[:]), k.Sequence)
 		}
+	}
+	if b.Forgotten != 0 {
+		dst = AppendUint(dst, uint64(b.Forgotten))
 	}
 	return dst
 }
@@ -225,6 +232,10 @@ func decodeMirrorBatch(d *Decoder, b *MirrorBatch, rules feature.Rules) error {
 	if rules.Has(feature.Breaks) && fields >= batchFields+2 {
 		b.Level, b.Keys = d.Uint(), decodeMirrorKeys(d)
 		fields -= 2
+		if fields > batchFields && rules.Has(feature.Failovers) {
+			b.Forgotten = znode.Zxid(d.Uint())
+			fields--
+		}
 	}
 	d.skipFields(fields - batchFields)
 	return nil

@@ -1,8 +1,6 @@
 package state
 
 import (
-	"slices"
-
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
@@ -21,10 +19,6 @@ const (
 	// cluster may have no administrator, and must still be able to fail over if a clock is wrong.
 	openZxidMax = 8 * zxidEra
 )
-
-// forgottenMax is the maximum length of [State].forgotten, which is hashed at every step of the
-// cluster clock. It is part of feature level 11.
-const forgottenMax = 4096
 
 // checkFence returns an error unless caller may advance the cluster's zxid to z. Moving to a later
 // era (see zxidEra) normally needs an administrator: such zxids are not exact as JSON numbers,
@@ -122,18 +116,4 @@ func (s *State) ResumeFloor(path string) (floor znode.Zxid) {
 		}
 	}
 	return floor
-}
-
-// forgetMirror removes the record of a promoted mirror. It keeps the hash of the root, so that a
-// mirror process that a supervisor restarts later is still rejected.
-func (s *State) forgetMirror(i int) {
-	if path := s.mirrors[i].Path; s.has(feature.Breaks) && !s.wasForgotten(path) {
-		s.forgotten = append(s.forgotten, fingerprintOf([]byte(path)))
-		s.forgotten = s.forgotten[max(len(s.forgotten)-forgottenMax, 0):]
-	}
-	s.mirrors = slices.Delete(s.mirrors, i, i+1)
-}
-
-func (s *State) wasForgotten(path string) bool {
-	return slices.Contains(s.forgotten, fingerprintOf([]byte(path)))
 }

@@ -48,7 +48,7 @@ type Snapshot struct {
 	refounding bool
 	migration  migration.State
 	mirrors    []wire.MirrorState
-	forgotten  []fingerprint
+	forgotten  []forgottenMirror
 	inherited  []*keyRecord
 	etcd       etcdState
 	deletions  []deletions.Entry
@@ -120,7 +120,7 @@ const (
 	sectionMigration  = 12 // [12, state], if the cluster was created for a take-over
 	sectionMirror     = 15 // [15, mirror]: see [wire.MirrorState]; in path order
 	sectionEtcd       = 16 // [16, epoch, [[server, boot, number], …]]: see etcdState
-	sectionForgotten  = 17 // [17, hash]: the root of a forgotten mirror, oldest first
+	sectionForgotten  = 17 // [17, hash, fence?]: see forgottenMirror; oldest first
 	sectionInherited  = 18 // like sectionKey, for a key that a mirror copied from another cluster
 	sectionDeletion   = 19 // [19, prefix, newest, previous]: see [deletions.Entry]
 	sectionHead       = 20 // [20, root, revision, changed, [path, …]]: see heads
@@ -215,8 +215,8 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	for i := range n.mirrors {
 		out.end(wire.AppendMirrorState(out.begin(2, sectionMirror), &n.mirrors[i]))
 	}
-	for _, root := range n.forgotten {
-		out.end(wire.AppendBytes(out.begin(2, sectionForgotten), root[:]))
+	for _, f := range n.forgotten {
+		out.end(f.appendTo(out.begin(f.fields(), sectionForgotten)))
 	}
 	for _, r := range n.inherited {
 		out.end(r.appendTo(out.begin(r.fields(), sectionInherited)))
@@ -445,7 +445,11 @@ func (l *restorer) value(d *wire.Decoder) error {
 		want = scopedKeyFields
 		l.state.inherited.add(decodeKeyRecord(d, want))
 	case section == sectionForgotten && l.state.has(feature.Breaks):
-		want, l.state.forgotten = 2, append(l.state.forgotten, decodeFingerprint(d))
+		f := forgottenMirror{root: decodeFingerprint(d)}
+		if fields > f.fields() && l.state.has(feature.Failovers) {
+			f.fence = znode.Zxid(d.Uint())
+		}
+		want, l.state.forgotten = f.fields(), append(l.state.forgotten, f)
 	case section == sectionPosition && l.state.has(feature.Pipelined):
 		want = positionFields
 		l.state.positions = append(l.state.positions, decodePosition(d))

@@ -28,9 +28,8 @@ type State struct {
 	positions positions
 	migration migration.State
 	mirrors   []wire.MirrorState
-	// forgotten holds the hashed roots of promoted mirrors whose records were removed, oldest
-	// first.
-	forgotten []fingerprint
+	// forgotten holds the promoted mirrors whose records were removed, oldest first.
+	forgotten []forgottenMirror
 	inherited keyTable // idempotency keys that mirrors have copied from other clusters
 	etcd      etcdState
 	deletions deletions.Record // where nodes were recently deleted; empty below feature.Breaks
@@ -141,8 +140,8 @@ func (s *State) Digest() uint64 {
 	for i := range s.mirrors {
 		b = wire.AppendMirrorState(b, &s.mirrors[i])
 	}
-	for _, root := range s.forgotten {
-		b = wire.AppendBytes(b, root[:])
+	for _, f := range s.forgotten {
+		b = f.appendTo(b)
 	}
 	if len(s.inherited.records) > 0 {
 		b = wire.AppendUint(b, s.inherited.digest)

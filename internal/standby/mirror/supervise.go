@@ -11,6 +11,9 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
+// forgottenLevel is the feature level at which a source reports [wire.MirrorBatch].Forgotten.
+const forgottenLevel = 16
+
 const splitProblem = "both clusters accept writes; after a failover, cox mirror promote --from in the promoted cluster makes its source " +
 	"read-only, and deletes nothing; after a rehearsal, make the promoted copy a standby again (see cox help mirror)"
 
@@ -127,7 +130,10 @@ func (s *switchOver) resolveSplit(ctx context.Context) error {
 
 // completeFailover makes the source read-only if the target has recorded that it replaces it.
 func (s *switchOver) completeFailover(ctx context.Context) error {
-	for s.replacesSource() {
+	for {
+		if replaces, err := s.replacesSource(ctx); !replaces {
+			return err
+		}
 		done, err := s.supersedeStep(ctx, false)
 		if err != nil && !errors.Is(err, client.ErrMismatch) {
 			return fmt.Errorf("cannot make %s read-only after the failover: %w", s.Source.Address, err)
@@ -142,26 +148,30 @@ func (s *switchOver) completeFailover(ctx context.Context) error {
 			s.Notify(Event{string(standby.Superseded), s.Source.Address + " is read-only; cox --stale export there saves its unmirrored writes"})
 		}
 	}
-	return nil
 }
 
 // replacesSource reports whether the target's record of a failover applies to the source as it is
 // now. The record stays after a fail-back, so it must not apply to a source that was promoted since.
-func (s *switchOver) replacesSource() bool {
+func (s *switchOver) replacesSource(ctx context.Context) (bool, error) {
 	source, target := s.from, s.to
-	if !target.is(wire.MirrorPromoted) || !target.record.Failover || !target.followsLineageOf(source) {
-		return false
+	switch {
+	case !target.is(wire.MirrorPromoted) || !target.record.Failover || !target.followsLineageOf(source):
+		return false, nil
+	case !source.is(wire.MirrorPromoted):
+		return source.yieldsTo(target), nil
+	case source.record.Source != wire.Cluster{}:
+		return source.record.Fence <= target.record.Fence, nil
 	}
-	if !source.is(wire.MirrorPromoted) {
-		return source.yieldsTo(target)
+	b, err := s.probe(ctx)
+	if err != nil {
+		return false, err
 	}
-	promotedAt := source.record.Fence
-	if source.record.Source == (wire.Cluster{}) && target.follows(source) {
-		// The source may have forgotten a promotion, but its zxids still show the jump. That test
-		// does not work for a restored source, whose zxids jump too.
-		promotedAt = s.source.LastZxid()
+	promotedAt := b.Forgotten
+	if b.Level < forgottenLevel {
+		// The source does not report a forgotten promotion, so any jump of its zxids may be one.
+		promotedAt = b.Fence
 	}
-	return promotedAt <= target.record.Fence
+	return promotedAt <= target.record.Fence, nil
 }
 
 // reportSplit sets or clears, in a promoted target's mirror record, the problem that both clusters

@@ -240,5 +240,28 @@ func TestOutdatedFailoverSparesSourceThatForgotItsPromotion(t *testing.T) {
 		must(t, p.from.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: root}))
 		p.start(t).await(t, "split")
 		create(t, p.from, root+"/writable")
+		start(t, restored(t, p.source), m.Target).await(t, "split")
+	})
+}
+
+func TestFailoverSupersedesSourceDespiteUnrelatedPromotions(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p, ctx := newPair(t), t.Context()
+		m := p.mirror(t)
+		// The source has forgotten a promotion that precedes the failover.
+		must(t, m.Switch(ctx, patient))
+		must(t, m.Reversed().Switch(ctx, patient))
+		must(t, p.from.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: root}))
+		time.Sleep(time.Minute) // virtual; each later jump of the zxids then exceeds the earlier ones
+		_, err := FailOver(ctx, p.to, root, 0, false, time.Minute)
+		must(t, err)
+		time.Sleep(time.Minute)
+		other := m.Reversed()
+		other.Source.Path, other.Target.Path = create(t, p.to, "/other"), "/other"
+		must(t, other.Reset(ctx))
+		_, err = FailOver(ctx, p.from, "/other", 0, false, time.Minute)
+		must(t, err)
+		start(t, restored(t, p.source), m.Target).await(t, "superseded")
+		p.start(t).await(t, "superseded")
 	})
 }
