@@ -8,6 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -117,12 +118,22 @@ func (w directWriter) MayRelease(n *znode.Node) bool {
 }
 
 // mayEvict reports whether session by may disconnect the session holder. It may if it could kill
-// that session, or if it administers the whole namespace that holder is confined to, because it
-// could then delete all of holder's nodes anyway.
+// that session, or if it administers holder's namespace or all its ephemeral nodes, because it could
+// then delete those nodes anyway.
 func (s *State) mayEvict(by, holder session.ID) bool {
 	namespace := s.NamespaceOf(holder)
 	return s.mayKill(by, holder) == nil ||
-		namespace != "" && s.caller(by).AllowedThroughout(access.Admin, access.NamespacePath(namespace))
+		namespace != "" && s.caller(by).AllowedThroughout(access.Admin, access.NamespacePath(namespace)) ||
+		s.has(feature.Failovers) && s.administersEphemerals(s.caller(by), holder)
+}
+
+func (s *State) administersEphemerals(caller *access.Caller, holder session.ID) bool {
+	allowed := true
+	s.tree.Ephemerals(uint64(holder), "/", "", func(path string) bool {
+		allowed = caller.Allowed(access.Admin, path, s.tree.Get(path).ACL())
+		return allowed
+	})
+	return allowed
 }
 
 // expiresWithin returns how long the holder of n takes to expire once the subtree at root is

@@ -121,7 +121,7 @@ func (s *switchOver) resolveSplit(ctx context.Context) error {
 	case failure != nil && !errors.Is(failure, client.ErrNoAuth):
 		return failure
 	case failure != nil:
-		s.announce(Event{"problem", failure.Error() + "; run cox mirror promote --from with a login that has all permissions there"})
+		s.announce(Event{"problem", failure.Error() + "; run cox mirror promote --from as an administrator of that cluster"})
 	case split:
 		s.announce(Event{string(standby.Split), splitProblem})
 	}
