@@ -57,8 +57,8 @@ type Mirror struct {
 	Access         Access        // optional
 	KeepFailover   bool          // Reset fails with ErrFailover instead of discarding a failover
 
-	supervising     bool // the promotion has been announced
-	sourceConfirmed bool // the cluster that the standby follows has responded at the source's address
+	supervising       bool // the promotion has been announced
+	permissionChecked bool // [link.warnIfFailoverNeedsOperator] has run
 
 	started  bool  // the target is known to be a standby
 	last     Event // latest state event, to suppress repeats
@@ -151,6 +151,9 @@ type link struct {
 	// source is nil until the first fetch. It is dialed late so that a failure to reach the source
 	// can be recorded in the target.
 	source *client.Client
+	// sourceConfirmed means that source is a session in the cluster that the standby follows. A later
+	// link may find another cluster at the same address.
+	sourceConfirmed bool
 
 	// accessChanges watches the source's users, roles, quotas and namespaces. It is nil unless the
 	// last attempt to copy them succeeded.

@@ -44,10 +44,12 @@ func (p *protection) begin(ctx context.Context, source wire.Cluster) error {
 		_, err = p.fetch(ctx, source, wire.Checkpoint{Zxid: p.source.LastZxid()})
 	}
 	switch {
-	case err == nil && !p.sourceConfirmed:
-		p.sourceConfirmed = true
-		p.warnIfFailoverNeedsOperator(ctx)
 	case err == nil:
+		p.sourceConfirmed = true
+		if !p.permissionChecked {
+			p.permissionChecked = true
+			p.warnIfFailoverNeedsOperator(ctx)
+		}
 	case errors.Is(err, client.ErrNoAuth), p.Source.Anonymous && errors.Is(err, client.ErrAuthFailed):
 	default:
 		return err
@@ -106,6 +108,10 @@ func (l *link) onlySourceRequiresLogins(ctx context.Context) bool {
 // protect requires logins in the standby if failure, which ended [link.follow], shows that it is
 // less protected than its source for lack of them. It reports whether it has done so.
 func (l *link) protect(ctx context.Context, failure error) bool {
+	if errors.Is(failure, client.ErrNoAuth) {
+		// The source may just have begun to require logins, and would then reject the next link.
+		failure = (&protection{link: l}).check(ctx)
+	}
 	exposed := errors.Is(failure, errExposed) || errors.Is(failure, client.ErrInvalidACL) && l.onlySourceRequiresLogins(ctx)
 	if !exposed || !l.sourceConfirmed { // a wrong address must not lock the standby's clients out
 		return false
