@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -123,7 +124,7 @@ func (l *link) protect(ctx context.Context, failure error) bool {
 		return false
 	}
 	// The target may serve other subtrees to anonymous clients, who must not be locked out.
-	what := l.Target.Address
+	what, advice := l.Target.Address, l.keepPublishing(ctx)
 	if who.Administrator && (l.Target.Path == "/" || l.Access != nil) {
 		err = admin.Require(ctx, l.target, true)
 	} else {
@@ -132,11 +133,32 @@ func (l *link) protect(ctx context.Context, failure error) bool {
 	}
 	switch {
 	case err == nil:
-		l.Notify(Event{"access", what + " now requires logins, because its source does"})
+		l.Notify(Event{"access", what + " now requires logins, because its source does" + advice})
 	case !errors.Is(err, client.ErrUnimplemented): // at level 15, failure names the remedy
 		l.Notify(Event{"access", fmt.Sprintf("cannot require logins in %s: %v", what, err)})
 	}
 	return err == nil
+}
+
+// keepPublishing gives a standby that is about to require logins its source's [access.DNSRole],
+// unless it has its own. Its DNS would otherwise stop answering for the mirrored services. The result
+// is advice for the operator if that needs permissions that the mirror lacks.
+func (l *link) keepPublishing(ctx context.Context) (advice string) {
+	if l.Access != nil || !nodepath.Overlap(l.Target.Path, layout.ServicesRoot) {
+		return "" // the role is copied with the others, or is not needed
+	}
+	roles := admin.RolesOf(l.target)
+	_, err := roles.Get(ctx, access.DNSRole)
+	if errors.Is(err, client.ErrNoNode) && l.Source.Path == l.Target.Path && nodepath.Within(layout.ServicesRoot, l.Target.Path) {
+		var grants []access.Grant
+		if grants, err = admin.RolesOf(l.source).Get(ctx, access.DNSRole); err == nil {
+			err = roles.Put(ctx, access.DNSRole, grants...)
+		}
+	}
+	if err != nil {
+		return "; to publish its services in DNS, run cox access dns on there"
+	}
+	return ""
 }
 
 // warnIfFailoverNeedsOperator warns if the mirror could not make its source read-only after a

@@ -4,9 +4,11 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
@@ -45,5 +47,26 @@ func TestProtectionIgnoresClusterThatReplacedSource(t *testing.T) {
 		r.await(t, errExposed.Error())
 		_, err := Promote(t.Context(), p.to, root, 0, false, WaitDefault)
 		must(t, err)
+	})
+}
+
+func TestProtectionKeepsPublishingWhatSourcePublishes(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx := t.Context()
+		first, firstLogin := startWithAdministrator(t)
+		second, secondLogin := startWithAdministrator(t)
+		from, to := loggedIn(t, first, firstLogin), loggedIn(t, second, secondLogin)
+		source, target := sideOf(firstLogin), sideOf(secondLogin)
+		source.Path, target.Path = "/", "/"
+		r := start(t, source, target)
+		r.await(t, "following")
+		must(t, admin.RolesOf(from).Put(ctx, access.DNSRole, access.Grant{Perms: access.Read, Pattern: "/services/web"}))
+		must(t, admin.Require(ctx, from, true))
+		r.await(t, "now requires logins")
+		want, err := admin.RolesOf(from).Get(ctx, access.DNSRole)
+		must(t, err)
+		if got, err := admin.RolesOf(to).Get(ctx, access.DNSRole); err != nil || !slices.Equal(got, want) {
+			t.Errorf("the standby publishes %v, %v; want %v", got, err, want)
+		}
 	})
 }
