@@ -222,7 +222,10 @@ func (c *call) forgetMirror(path string) error {
 	}
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	record, _ := c.mirrorRecord(cl, path)
+	record, err := mirror.Find(ctx, cl, path)
+	if err != nil && !errors.Is(err, mirror.ErrNoMirror) && !c.Has("force") {
+		return err
+	}
 	if record.Phase == wire.MirrorPromoted && record.Failover && !c.Has("force") {
 		c.shell.hint = "add --force once that source is read-only or gone for good"
 		return errors.New("nothing was changed: without the record of the failover, no mirror would make the former source read-only")
