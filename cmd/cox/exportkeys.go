@@ -67,12 +67,11 @@ func (e *exporter) readOrigins(keys string) (map[string]znode.Origin, error) {
 	return origins, err
 }
 
-// readLeases returns the remaining times of the leases that were in dir at the export's zxid. If the
-// cluster cannot tell, because of the read level or because a lease has ended, the time is estimated
-// from the last renewal, and is 0 if the lease has expired by now.
+// readLeases returns the remaining times of the leases that were in dir at the export's zxid. For an
+// export of the past, the time of a lease that has ended since is estimated from its last renewal, and
+// is 0 if it would have expired by now.
 func (e *exporter) readLeases(dir string) (map[int64]int64, error) {
-	current := map[int64]int64{}
-	listed, err := e.listAsMirror(dir, func(d znode.Delta) { current[keyspace.LeaseID(nodepath.Name(d.Path))] = d.LeftMS })
+	current, err := e.currentLeases(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +82,7 @@ func (e *exporter) readLeases(dir string) (map[int64]int64, error) {
 		case id == 0:
 		case current[id] > 0:
 			leftMS[id] = current[id]
-		case listed && !e.Has("as-of"):
+		case !e.Has("as-of"):
 			leftMS[id] = min(ttl, 1) // the lease has ended during the export
 		default:
 			leftMS[id] = min(ttl, max(lease.Stat.MtimeMS+ttl-time.Now().UnixMilli(), 0))
@@ -100,6 +99,25 @@ func (e *exporter) readLeases(dir string) (map[int64]int64, error) {
 		return nil, notReadable(unreadable, "--skip-unreadable omits the keys of such leases")
 	}
 	return leftMS, nil
+}
+
+// currentLeases returns the remaining times of the leases that are in dir now. If the cluster cannot
+// tell, a lease gets its whole TTL. Its mtime is no guide, because leases do not age in a backup or
+// during an outage.
+func (e *exporter) currentLeases(dir string) (map[int64]int64, error) {
+	leftMS := map[int64]int64{}
+	listed, err := e.listAsMirror(dir, func(d znode.Delta) { leftMS[keyspace.LeaseID(nodepath.Name(d.Path))] = d.LeftMS })
+	if listed || err != nil {
+		return leftMS, err
+	}
+	_, err = e.readableSubtree(dir, func(lease client.Entry) error {
+		leftMS[keyspace.LeaseID(nodepath.Name(lease.Path))] = lease.Stat.TTLMS
+		return nil
+	})
+	if errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrNoNode) {
+		err = nil // readLeases reports what the export lacks
+	}
+	return leftMS, err
 }
 
 // listAsMirror visits the current nodes in dir as a mirror receives them, with the age of leases and

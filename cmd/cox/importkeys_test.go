@@ -118,15 +118,15 @@ func TestExportEstimatesRemainingTimeOfLease(t *testing.T) {
 		}
 		return ms
 	}
-	check := func(args ...string) {
-		most := (24*time.Hour - time.Since(renewed)).Milliseconds() + 1
-		if got := leftMS(args...); got > most || got < most-time.Minute.Milliseconds() {
-			t.Errorf("%s: %d ms left, want at most %d", args, got, most)
-		}
+	// The wall clock says nothing about a lease that still exists, which may come from an old backup.
+	if got, want := leftMS("--stale", "export", "/etcd"), (24 * time.Hour).Milliseconds(); got != want {
+		t.Errorf("a live lease has %d ms left, want %d", got, want)
 	}
-	check("--stale", "export", "/etcd")
 	mustCox(t, source, "", "deleteall", "/etcd")
-	check("export", "--as-of", zxid, "/etcd")
+	most := (24*time.Hour - time.Since(renewed)).Milliseconds() + 1
+	if got := leftMS("export", "--as-of", zxid, "/etcd"); got > most || got < most-time.Minute.Milliseconds() {
+		t.Errorf("an ended lease has %d ms left, want at most %d", got, most)
+	}
 }
 
 func TestExportHasRemainingTimeOfLease(t *testing.T) {
