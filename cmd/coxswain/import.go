@@ -74,7 +74,7 @@ use a key. Rerun a failed import to replace what it wrote.`,
 			&cli.StringFlag{Name: "from-zookeeper-dir", Usage: "read from `DIR`, a stopped server's dataDir or a copy of it"},
 			&cli.StringFlag{Name: "from-zookeeper-log-dir", Usage: "read transaction logs from `DIR`, the server's dataLogDir"},
 			&cli.BoolFlag{Name: "allow-incomplete", Usage: "import the files even if transactions appear to be missing"},
-			&cli.StringSliceFlag{Name: "skip", Usage: "skip the subtree at `PATH`, or the etcd keys that start with it; can be repeated"},
+			&cli.StringSliceFlag{Name: "skip", KeepSpace: true, Usage: "skip the subtree at `PATH`, or the etcd keys that start with it; can be repeated"},
 			&cli.StringFlag{Name: "servers", Aliases: []string{"server", "s"}, Value: "127.0.0.1:7181", DefaultText: "127.0.0.1:7181", EnvVars: []string{"COXSWAIN_SERVERS"}, Usage: "target cluster, as `HOST:PORT,…`"},
 			&cli.StringFlag{Name: "config", Usage: "instead of --servers, import through the local server with this configuration `FILE`"},
 			&cli.StringFlag{Name: "ca", EnvVars: []string{"COX_CA"}, Usage: "verify the servers with the CA in `FILE`"},
@@ -228,9 +228,20 @@ func (i *importer) done(nodes *zkimport.Copy) error {
 	return err
 }
 
+// splitPaths splits values such as "/a,/b". A comma that no slash follows is part of a node's name.
+func splitPaths(values []string) (paths []string) {
+	for _, value := range values {
+		for i := strings.Index(value, ",/"); i >= 0; i = strings.Index(value, ",/") {
+			paths, value = append(paths, value[:i]), value[i+1:]
+		}
+		paths = append(paths, value)
+	}
+	return paths
+}
+
 // check applies --skip, and fails if any remaining node cannot be imported.
 func (i *importer) check(c *cli.Context, nodes *zkimport.Copy) error {
-	for _, path := range c.StringSlice("skip") {
+	for _, path := range splitPaths(c.StringSlice("skip")) {
 		if !strings.HasPrefix(path, "/") || len(path) > 1 && strings.HasSuffix(path, "/") {
 			return usageError{fmt.Errorf("--skip: want the path of a node, such as /app, not %q", path)}
 		}

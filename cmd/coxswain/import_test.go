@@ -36,6 +36,7 @@ func TestImportOfFiles(t *testing.T) {
 		{"a missing password", "--from-zookeeper-dir " + zooKeeperFiles + " --user bob --password-file " + filepath.Join(t.TempDir(), "none"), false, "--password-file: open"},
 		{"a path that is none", "--from-zookeeper-dir " + zooKeeperFiles + " --skip queue", false, `want the path of a node, such as /app, not "queue"`},
 		{"all but a queue", "--from-zookeeper-dir " + zooKeeperFiles + " --skip /queue", true, "Left out: ephemeral nodes, 1 of 1 sessions"},
+		{"commas", "--from-zookeeper-dir " + zooKeeperFiles + " --skip /a,b,/queue", true, "Imported 8 nodes up to zxid 0x33"},
 		{"once more", "--from-zookeeper-dir " + zooKeeperFiles + " --skip /queue", true, "Imported 8 nodes up to zxid 0x33"},
 		{"something else into the same cluster", "--from-zookeeper-dir " + zooKeeperFiles, false, "the cluster already contains nodes"},
 	} {

@@ -32,6 +32,8 @@ type usageError struct{ error }
 
 func newApp(stderr *logQueue) *cli.App {
 	return &cli.App{
+		DisableSliceFlagSeparator: true, // etcd keys and node names may contain commas
+
 		Name:        "coxswain",
 		Usage:       "a Raft-replicated coordination service: znodes, sessions, watches and locks",
 		Description: "Start a server with defaults, keeping its data in ./coxswain-data:\n\n   coxswain serve\n\nand connect with the shell:\n\n   cox",

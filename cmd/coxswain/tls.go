@@ -69,7 +69,7 @@ type serverHosts struct {
 	hosts []string
 }
 
-// parseServerHosts parses the --server values, which package cli has already split at commas.
+// parseServerHosts parses the --server values, which are already split at commas.
 func parseServerHosts(parts []string) ([]serverHosts, error) {
 	var all []serverHosts
 	known := map[uint64]bool{}
@@ -96,7 +96,10 @@ func parseServerHosts(parts []string) ([]serverHosts, error) {
 }
 
 func initTLS(c *cli.Context) error {
-	parts := c.StringSlice("server")
+	var parts []string
+	for _, value := range c.StringSlice("server") {
+		parts = append(parts, strings.Split(value, ",")...)
+	}
 	if c.IsSet("stateful-set") {
 		pods, err := podServers(c.String("stateful-set"))
 		if err != nil {
