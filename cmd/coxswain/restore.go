@@ -196,7 +196,8 @@ func describeRestore(w io.Writer, config server.Config, header backup.Header, le
 	}
 	text += "The nodes' " + mirror.Skipped(gap, true) + ".\n" + skippedIDsNote
 	if len(revoked) > 0 {
-		text += "These rights stay revoked: " + strings.Join(revoked, ", ") + ". Issue any replacements again.\n"
+		text += "These rights stay revoked: " + strings.Join(revoked, ", ") + ". Issue any replacements again.\n" +
+			"If no administrator can log in, start a server with --super-user-file.\n"
 	}
 	if level < state.LevelNewest {
 		text += "The feature level rises a day after the start, unless you run coxswain members level hold.\n"
