@@ -58,6 +58,13 @@ func WithCounters(op Op, sequence, version int64) Op {
 	return op
 }
 
+// RaiseOp makes the suffix of the node's next sequential child at least sequence. It needs permission
+// to read the node and create its children. It leaves the node's version unchanged and triggers no
+// watch. Below feature level 16, it fails with [ErrUnimplemented].
+func RaiseOp(path string, sequence int64) Op {
+	return Op{op: znode.Op{Kind: znode.OpRaise, Path: path, Counters: &znode.Counters{Sequence: sequence}}}
+}
+
 // WithLease returns a copy of a create operation that attaches the new node, an etcd key, to an
 // existing etcd lease. It is for programs that copy nodes. A cluster below feature level 16 ignores
 // the lease, and creates a permanent key.

@@ -220,7 +220,9 @@
 // twice) and create at most 64 MiB of paths and data (TooLarge).
 //
 // If a Create or Set has a sequence and version, the node's counters are raised to at least those
-// values. Raising the sequence of an existing node needs permission to create its children.
+// values. Raising the sequence of an existing node needs permission to create its children. Since
+// feature level 16, operation 23 of a transaction, [s path, i sequence], raises only the sequence. It
+// changes neither the node's version nor its mzxid, and triggers no watch.
 //
 // If a Create has a lease, the new node is an etcd key that this lease owns. Clusters below feature
 // level 16 ignore the field. It may be nil.

@@ -71,6 +71,8 @@ func appendOp(dst []byte, op *znode.Op) []byte {
 	case znode.OpSetACL:
 		dst = AppendString(AppendArray(dst, 3), op.Path)
 		return AppendACL(appendGuard(dst, op.Guard), op.ACL)
+	case znode.OpRaise:
+		return AppendInt(AppendString(AppendArray(dst, 2), op.Path), op.Counters.Sequence)
 	case znode.OpRead:
 		return AppendString(AppendArray(dst, 1), op.Path)
 	case znode.OpDraw:
@@ -205,6 +207,8 @@ func knownOp(k znode.OpKind, r *Request) bool {
 		return r.Rules.Has(feature.Progress)
 	case znode.OpReserve:
 		return r.Rules.Has(feature.Refills)
+	case znode.OpRaise:
+		return r.Rules.Has(feature.Raises)
 	case znode.OpCreate, znode.OpDelete, znode.OpSet, znode.OpCheck, znode.OpDeleteTree, znode.OpCopyTree, znode.OpMoveTree, znode.OpRead:
 		return true
 	}
@@ -308,6 +312,11 @@ func decodeOp(d *Decoder, r *Request, op *znode.Op) (hasACL bool) {
 			op.Flags = znode.CreateFlags(d.Choice())
 		}
 	case znode.OpRead: // has no guard
+	case znode.OpRaise:
+		op.Counters = new(znode.Counters)
+		if f.Next() {
+			op.Counters.Sequence = d.Int()
+		}
 	default:
 		if f.Next() {
 			op.Guard = decodeGuard(d)

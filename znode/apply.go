@@ -40,6 +40,7 @@ import (
 //	        CodeBadArguments ephemeral in a copy · CodeTooLarge
 //	read:   path · CodeTooLarge
 //	set acl: path · guard · CodeNoNode · CodeBadVersion · CodeInvalidACL
+//	raise:  path · CodeNoNode · CodeBadArguments counter
 //	other:  CodeUnimplemented
 //	all that create: CodeBadArguments node in an etcd keyspace
 //	all that create or set: CodeNoSpace, CodeQuotaExceeded, after everything else
@@ -121,7 +122,7 @@ func (t *Tree) veto(txn *Txn, results []Result, changes []Change) *Error {
 		}
 	}
 	for i := range results {
-		if results[i].Kind != OpSetACL {
+		if !results[i].Kind.ChangesMetadata() {
 			continue
 		}
 		if err := check(results[i].Path); err != nil {
@@ -227,6 +228,9 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 		t.do(step{old: n, new: next})
 		result.Stat = next.Stat()
 		return result, append(changes, Change{Type: DataChanged, Path: n.at.path, Old: n, New: next}), nil
+	case OpRaise:
+		result, err := t.raise(&txn, op, n)
+		return result, changes, err
 	case OpIncr:
 		return t.increment(txn, op, n, changes)
 	case OpDraw:

@@ -1,6 +1,7 @@
 package znode
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -50,6 +51,16 @@ func (n *Node) raiseCounters(txn *Txn, op *Op) *Error {
 	}
 	n.hash = n.contentHash() + n.metaHash()
 	return nil
+}
+
+// raise applies an OpRaise to n. Of n's stat, only the cversion changes.
+func (t *Tree) raise(txn *Txn, op *Op, n *Node) (Result, *Error) {
+	next := *n
+	if err := cmp.Or(mayRaise(txn.Caller, op, n), next.raiseCounters(txn, op)); err != nil {
+		return Result{}, err
+	}
+	t.do(step{old: n, new: &next})
+	return Result{Path: op.Path, Kind: op.Kind, Stat: next.Stat()}, nil
 }
 
 // mayRaise checks the permission to raise n's sequence counter, if op does so. It requires

@@ -26,6 +26,8 @@ func TestCountersOnlyRise(t *testing.T) {
 		{Op{Kind: OpCreate, Path: "/a", Counters: &Counters{5, 7}}, Counters{5, 7}},
 		{Op{Kind: OpSet, Path: "/a", Counters: &Counters{1, 1}}, Counters{5, 8}},
 		{Op{Kind: OpSet, Path: "/a", Counters: &Counters{9, 20}}, Counters{9, 20}},
+		{Op{Kind: OpRaise, Path: "/a", Counters: &Counters{Sequence: 12}}, Counters{12, 20}},
+		{Op{Kind: OpRaise, Path: "/a", Counters: &Counters{Sequence: 3}}, Counters{12, 20}},
 	} {
 		if err := apply(step.op); err != nil {
 			t.Fatal(err)
@@ -37,6 +39,7 @@ func TestCountersOnlyRise(t *testing.T) {
 	for _, op := range []Op{
 		{Kind: OpSet, Path: "/a", Counters: &Counters{Sequence: maxCounter / 2}},
 		{Kind: OpSet, Path: "/a", Counters: &Counters{Version: -1}},
+		{Kind: OpRaise, Path: "/a", Counters: &Counters{Sequence: maxCounter / 2}},
 		{Kind: OpCreate, Path: "/e", Mode: ModeEphemeral, Counters: &Counters{Sequence: 1}},
 	} {
 		if err := apply(op); err == nil || err.Code != CodeBadArguments {

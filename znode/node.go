@@ -229,9 +229,7 @@ func (n *Node) withData(txn Txn, op *Op) *Node {
 	if n.Kind().Expires() { // a set restarts the lifetime (rule M-9)
 		x := *n.extra
 		x.touchMS = txn.ClockMS
-		if op.Counters == nil { // an import rewrites a node's data only to raise its counters
-			x.role &^= roleProvisional
-		}
+		x.role &^= roleProvisional
 		next.extra = &x
 	}
 	next.hash = next.contentHash() + next.metaHash()

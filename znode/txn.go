@@ -64,8 +64,8 @@ type Txn struct {
 	Reaped interface{ Contains(path string) bool }
 
 	// Veto, if not nil, can reject a transaction that would otherwise succeed. It is called with
-	// the path of each node that is created, deleted, set or given an ACL. Veto is an interface
-	// because a func field would make Txn incomparable.
+	// the path of each node that is created, deleted, set, raised or given an ACL. Veto is an
+	// interface because a func field would make Txn incomparable.
 	Veto interface {
 		Veto(path string) *Error
 		// MayRelease reports whether n, an ephemeral node or a lease that owns nodes, can be deleted
@@ -130,7 +130,11 @@ const (
 	OpIncr       OpKind = 15 // adds to the decimal integer in a node; empty data counts as 0
 	OpDraw       OpKind = 21 // takes tokens from a token bucket; concurrent draws do not conflict
 	OpReserve    OpKind = 22 // refills the token bucket in a node, and reserves tokens
+	OpRaise      OpKind = 23 // raises a node's sequence counter, and fires no watch
 )
+
+// ChangesMetadata reports whether the operation modifies its node without reporting a [Change].
+func (k OpKind) ChangesMetadata() bool { return k == OpSetACL || k == OpRaise }
 
 // String returns the name of the operation in lower case.
 func (k OpKind) String() string {
@@ -159,6 +163,8 @@ func (k OpKind) String() string {
 		return "draw"
 	case OpReserve:
 		return "reserve"
+	case OpRaise:
+		return "raise"
 	}
 	return "op(" + strconv.Itoa(int(k)) + ")"
 }
@@ -210,7 +216,7 @@ type Op struct {
 	Lease *int64
 
 	// Counters, if not nil, makes an OpCreate or OpSet raise the node's counters to at least these
-	// values.
+	// values. An OpRaise uses only the sequence counter.
 	Counters *Counters
 
 	Key *JobKey // OpCreate with CreateKeyed, since feature level 16

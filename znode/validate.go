@@ -75,6 +75,8 @@ func (op *Op) validate(admin bool, etcdMax, pathMax int) *Error {
 			return err
 		}
 		return op.Guard.validate(op)
+	case OpRaise:
+		return validateWritePath(op.Path, false, false, pathMax)
 	case OpCheck:
 		if err := validate(op.Path, false, pathMax); err != nil {
 			return err

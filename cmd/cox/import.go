@@ -64,6 +64,7 @@ type importRecord struct {
 	Set       int64  `json:"set"`               // the number of nodes overwritten
 	Deleted   int64  `json:"deleted"`           // the number of nodes deleted
 	Unchanged int64  `json:"unchanged"`         // the number of nodes that already matched
+	Raised    int64  `json:"raised,omitempty"`  // the number of existing nodes whose sequence counter was raised
 	Atomic    bool   `json:"atomic"`            // true if the import is one transaction
 	DryRun    bool   `json:"dry_run,omitempty"` // true with `--dry-run`
 }
@@ -84,6 +85,9 @@ func (r *importRecord) PrintText(o *render.Output) {
 		if part.nodes > 0 {
 			counts = append(counts, fmt.Sprintf("%d %s", part.nodes, part.what))
 		}
+	}
+	if r.Raised > 0 {
+		counts = append(counts, render.Count(r.Raised, "counter")+" raised")
 	}
 	o.Printf("%s %s (%s%s)\n", done, r.Path, strings.Join(counts, ", "), parts)
 }
@@ -153,7 +157,7 @@ func runImport(c *call) error {
 	if err := p.createQuotas(); err != nil {
 		return err
 	}
-	return c.print(&importRecord{file.Root, p.created, p.set, p.deleted, p.unchanged, atomic, c.Has("dry-run")})
+	return c.print(&importRecord{file.Root, p.created, p.set, p.deleted, p.unchanged, p.raised, atomic, c.Has("dry-run")})
 }
 
 // readExport opens an export file, or standard input for "-". If the file has several mistakes, it

@@ -176,15 +176,16 @@ func TestImportCountsOnlyAnACLThatStays(t *testing.T) {
 	mustCox(t, cluster, file, "import", "--replace", "-")
 }
 
-func TestImportLeavesUnchangedParentAlone(t *testing.T) {
+func TestImportChangesOnlyCounterOfUnchangedParent(t *testing.T) {
 	t.Parallel()
 	source, target := servertest.Start(t, 1), servertest.Start(t, 1)
 	mustCox(t, source, "create -p /app/db\ncreate /app/tmp\ndelete /app/tmp\n")
 	mustCox(t, target, "", "create", "-p", "/app/db")
 	before := mustCox(t, target, "", "stat", "/app")
 	mustCox(t, target, mustCox(t, source, "", "export", "/app"), "import", "-")
-	if after := mustCox(t, target, "", "stat", "/app"); after != before {
-		t.Errorf("the parent was\n%s\nand is\n%s", before, after)
+	want := strings.Replace(before, "cversion       = 1", "cversion       = 3", 1)
+	if got := mustCox(t, target, "", "stat", "/app"); got != want || got == before {
+		t.Errorf("the parent is\n%s\nwant\n%s", got, want)
 	}
 }
 

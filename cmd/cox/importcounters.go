@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/znode"
@@ -29,8 +30,7 @@ type importParent struct {
 	named     int64 // one more than the highest sequence number in a child's name
 	recorded  int64 // the counter in the file
 	exact     bool  // the file's format records every counter
-	children  bool  // the file has children of the node
-	numbered  bool  // one of them has a sequential name
+	numbered  bool  // a child in the file has a sequential name
 
 	prefix     string // name prefix of the latest child that matched paddedName
 	number     int64  // that child's number
@@ -79,7 +79,7 @@ func (p *importPlan) planCounters(pair export.Pair, step *importStep) {
 		if ok && p.file.Foreign == "" && !(parent.exact && parent.recorded > 0) {
 			parent.named = max(parent.named, sequence+1)
 		}
-		parent.children, parent.numbered = true, parent.numbered || ok
+		parent.numbered = parent.numbered || ok
 		if step.change == created {
 			parent.creates++
 		}
@@ -102,9 +102,9 @@ func (p *importPlan) planCounters(pair export.Pair, step *importStep) {
 }
 
 // finishParents pops the nodes that are not ancestors of the path next from p.parents, and plans
-// how to raise their sequence counters. If next is "", it pops them all. A node that the import
-// writes anyway gets its counter in that write. A container gets it only after its children are
-// created, because it could otherwise expire between two batches.
+// to raise each sequence counter that is lower than the file's. If next is "", it pops them all. An
+// essential counter is part of the node's write, if there is one. A container gets its counter only
+// after its children are created, because it could otherwise expire between two batches.
 func (p *importPlan) finishParents(next string) {
 	for len(p.parents) > 0 {
 		parent := p.parents[len(p.parents)-1]
@@ -112,54 +112,92 @@ func (p *importPlan) finishParents(next string) {
 			return
 		}
 		p.parents = p.parents[:len(p.parents)-1]
-		switch sequence := max(parent.named, parent.recorded); {
-		case !parent.needs(sequence):
-		case parent.step >= 0 && !parent.container:
+		has, sequence := parent.had+parent.creates, max(parent.named, parent.recorded)
+		// A counter would make a container that never had a child expire at once.
+		if has >= sequence || has == 0 && parent.container && !parent.isQueue() {
+			continue
+		}
+		if !parent.isNew {
+			p.raised++
+		}
+		if parent.step >= 0 && !parent.container && parent.essential() {
 			p.steps[parent.step].counters.Sequence = sequence - parent.creates
-		default:
-			p.raises = append(p.raises, importStep{path: parent.path, counters: znode.Counters{Sequence: sequence}})
+			continue
 		}
+		p.raises = append(p.raises, importStep{
+			path: parent.path, bytes: len(parent.path) + importOpBytes,
+			counters: znode.Counters{Sequence: sequence}, essential: parent.essential(),
+		})
 	}
 }
 
-// needs reports whether the parent's counter must be raised to sequence. Every child advances a
-// counter, so a higher one in the file does not prove that the node issues sequential names. An
-// existing node is therefore rewritten only if it probably does, since its watchers would notice.
-func (p importParent) needs(sequence int64) bool {
-	has := p.had + p.creates
-	switch {
-	case p.container && layout.MayHoldItems(p.path): // the IDs of finished items must not be reused
-		return has < sequence
-	case p.container && !p.children: // it would expire at once
-		return false
-	case p.isNew:
-		return has < sequence && (p.creates > 0 || !p.container)
-	case has < p.named && p.creates > 0:
-		return true
-	}
-	// An interrupted import leaves a container without its counter.
-	return p.exact && has < p.recorded && (p.numbered || p.container || p.step >= 0 || p.had == 0 && !p.children)
+func (p *importParent) isQueue() bool { return p.container && layout.MayHoldItems(p.path) }
+
+// essential reports whether the import is incomplete without the node's counter. Every child and every
+// sequence gap advances a counter, so a higher one does not prove that a node issues sequential names.
+func (p *importParent) essential() bool {
+	return p.isNew || p.isQueue() || p.numbered && (p.exact || p.creates > 0)
 }
 
-// raiseCounters raises the sequence counters listed in p.raises. If permission is denied or a node
-// changes concurrently, it only prints a note for a file in format 1, whose counters are guesses.
+// raiseCounters raises the sequence counters listed in p.raises, and reports those that stay lower.
 func (p *importPlan) raiseCounters() error {
-	for _, step := range p.raises {
-		err := p.raise(step)
-		switch {
-		case err == nil, errors.Is(err, client.ErrNoNode):
-		case p.file.Version == 1 && (errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrMismatch)):
-			p.call.out.Note("sequential creates may fail; cannot raise the counter: %v", err)
-		default:
-			return fmt.Errorf("the nodes are imported, but sequence numbers may repeat until you run the import again: %v", err)
+	var denied, unsupported []string
+	for rest := p.raises; len(rest) > 0; {
+		batch := rest[:nextPart(rest, p.call.batchOps())]
+		rest = rest[len(batch):]
+		batchErr := p.raise(batch...)
+		if batchErr == nil {
+			continue
+		}
+		for _, step := range batch {
+			err := batchErr
+			switch {
+			case errors.Is(err, client.ErrNoAuth), errors.Is(err, client.ErrNoNode):
+				err = p.raise(step) // the cause may be another node
+			case errors.Is(err, client.ErrUnimplemented) && step.essential:
+				err = p.raiseByRewriting(step)
+			}
+			// The counters of a file in format 1 are guesses.
+			optional := !step.essential || p.file.Version == 1
+			switch {
+			case err == nil, errors.Is(err, client.ErrNoNode):
+			case optional && errors.Is(err, client.ErrNoAuth):
+				denied = append(denied, step.path)
+			case optional && (errors.Is(err, client.ErrUnimplemented) || errors.Is(err, client.ErrMismatch)):
+				unsupported = append(unsupported, step.path)
+			default:
+				return fmt.Errorf("the nodes are imported, but sequence numbers may repeat until you run the import again: %v", err)
+			}
 		}
 	}
+	p.noteLowCounters(denied, "with permission to create their children")
+	p.noteLowCounters(unsupported, "at feature level 16")
 	return nil
 }
 
-// raise sets the counters in step on an existing node. Counters can be set only as part of a write,
-// so it writes the node's current data again.
-func (p *importPlan) raise(step importStep) error {
+// noteLowCounters reports the nodes whose counters were not raised, and takes them out of p.raised.
+func (p *importPlan) noteLowCounters(paths []string, remedy string) {
+	if len(paths) == 0 {
+		return
+	}
+	p.raised = max(p.raised-int64(len(paths)), 0)
+	p.call.out.Note("%s kept a lower sequence counter than in the file: %s. If they get sequential children, import again %s",
+		render.Count(int64(len(paths)), "node"), some(paths), remedy)
+}
+
+// raise raises the sequence counters in steps in one transaction, which triggers no watch.
+func (p *importPlan) raise(steps ...importStep) error {
+	ops := make([]client.Op, len(steps))
+	for i, step := range steps {
+		ops[i] = client.RaiseOp(step.path, step.counters.Sequence)
+	}
+	_, err := p.call.commitBatch(ops)
+	return err
+}
+
+// raiseByRewriting raises a counter below feature level 16, where that is possible only as part of a
+// write. It writes the node's current data again.
+func (p *importPlan) raiseByRewriting(step importStep) error {
 	node, err := p.call.readEntry(p.call.shell.client, step.path)
 	if err != nil {
 		return err

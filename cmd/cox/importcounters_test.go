@@ -3,6 +3,11 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 func TestImportRecognizesLargeSequenceNumbers(t *testing.T) {
@@ -25,6 +30,67 @@ func TestImportRecognizesLargeSequenceNumbers(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%s: the highest sequence number is %d, want %d", children, got, want)
+		}
+	}
+}
+
+// exportWithCounters returns an export of /app from a cluster that was restored with a sequence gap.
+// Only /app/ids shows that it has sequential children.
+func exportWithCounters(t *testing.T) string {
+	source := servertest.Start(t, 1)
+	if _, err := source.Client(t).Multi(t.Context(),
+		client.WithCounters(client.CreateOp("/app/ids", nil, client.Parents()), 1000, 0),
+		client.CreateOp("/app/ids/id-0000000000", nil),
+		client.WithCounters(client.CreateOp("/app/url", []byte("new")), 1000, 0),
+	); err != nil {
+		t.Fatal(err)
+	}
+	return mustCox(t, source, "", "export", "/app")
+}
+
+func TestImportRaisesCountersWithoutWrites(t *testing.T) {
+	t.Parallel()
+	file := exportWithCounters(t)
+	for _, test := range []struct {
+		held     bool // below level 16
+		ids, url znode.Counters
+		note     bool
+	}{
+		{false, znode.Counters{Sequence: 1001}, znode.Counters{Sequence: 1000}, false},
+		{true, znode.Counters{Sequence: 1001, Version: 1}, znode.Counters{}, true},
+	} {
+		target := servertest.Start(t, 1, func(c *server.Config) { c.HoldLevel = test.held })
+		mustCox(t, target, "", "create", "-p", "/app/ids/id-0000000000")
+		mustCox(t, target, "", "create", "/app/url", "new")
+		status, _, stderr := cox(target, file, "import", "-")
+		if status != exitDone || strings.Contains(stderr, "/app/url") != test.note {
+			t.Errorf("held: %t: exit status %d, %s", test.held, status, stderr)
+		}
+		for path, want := range map[string]znode.Counters{"/app/ids": test.ids, "/app/url": test.url} {
+			if n, err := target.Client(t).Get(t.Context(), path); err != nil || countersOf(n.Stat) != want {
+				t.Errorf("held: %t: %s has %+v, want %+v: %v", test.held, path, countersOf(n.Stat), want, err)
+			}
+		}
+	}
+}
+
+func TestImportNeedsCreatePermissionOnlyForEssentialCounters(t *testing.T) {
+	t.Parallel()
+	file := exportWithCounters(t)
+	for denied, want := range map[string]int{"/app/url": exitDone, "/app/ids": exitFailed} {
+		target := servertest.Start(t, 1)
+		mustCox(t, target, "", "create", "-p", "/app/ids/id-0000000000")
+		mustCox(t, target, "", "create", "/app/url", "old")
+		mustCox(t, target, "", "setAcl", denied, "world:anyone:rw")
+		status, _, stderr := cox(target, file, "import", "--replace", "-")
+		if status != want || !strings.Contains(stderr, denied) {
+			t.Errorf("%s: exit status %d, want %d: %s", denied, status, want, stderr)
+		}
+		if got := mustCox(t, target, "", "get", "/app/url"); !strings.Contains(got, "new") {
+			t.Errorf("%s: the value is %q", denied, got)
+		}
+		if n, err := target.Client(t).Get(t.Context(), "/app/ids"); err != nil || (countersOf(n.Stat).Sequence > 1000) != (want == exitDone) {
+			t.Errorf("%s: /app/ids has %+v: %v", denied, countersOf(n.Stat), err)
 		}
 	}
 }

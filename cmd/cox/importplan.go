@@ -34,6 +34,7 @@ type importPlan struct {
 	steps                            []importStep
 	bytes                            int // total size of all steps
 	created, set, deleted, unchanged int64
+	raised                           int64 // existing nodes whose sequence counter rises
 
 	// kept holds the paths that are never deleted: ephemeral and unreadable nodes, and their
 	// ancestors.
@@ -59,9 +60,10 @@ type importStep struct {
 	acl    bool        // set the existing node's ACL to the file's
 	lasts  bool        // create a persistent node in place of a container; see keepAboveQueues
 
-	counters znode.Counters
-	key      export.Key  // from the file
-	revision client.Zxid // if not 0, steps with another revision need another transaction
+	counters  znode.Counters
+	essential bool        // for a step in raises; see importParent.essential
+	key       export.Key  // from the file
+	revision  client.Zxid // if not 0, steps with another revision need another transaction
 }
 
 type change uint8

@@ -56,7 +56,7 @@ func (p *importPlan) carryOut() error {
 		opsMax = p.call.batchOps()
 	}
 	for done := 0; done < len(p.steps); {
-		n := p.nextPart(done, opsMax)
+		n := nextPart(p.steps[done:], opsMax)
 		if err := p.write(p.steps[done : done+n]); err != nil {
 			if done > 0 {
 				p.call.out.ShowProgress("")
@@ -76,13 +76,13 @@ func (p *importPlan) carryOut() error {
 }
 
 // fitsOne reports whether all changes fit in one transaction.
-func (p *importPlan) fitsOne() bool { return p.nextPart(0, importOpsMax) == len(p.steps) }
+func (p *importPlan) fitsOne() bool { return nextPart(p.steps, importOpsMax) == len(p.steps) }
 
-// nextPart returns how many steps, starting at index first, fit in one transaction.
-func (p *importPlan) nextPart(first, opsMax int) int {
+// nextPart returns how many of the first steps fit in one transaction.
+func nextPart(steps []importStep, opsMax int) int {
 	n, ops, bytes := 0, 0, 0
 	var revision client.Zxid
-	for _, step := range p.steps[first:] {
+	for _, step := range steps {
 		ops += step.ops()
 		bytes += step.bytes
 		revision = cmp.Or(revision, step.revision)

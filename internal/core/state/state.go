@@ -91,7 +91,7 @@ func (s *State) Zxid() znode.Zxid { return s.zxid }
 // Mark returns the digest at the last step of the cluster clock. The next Advance carries it.
 func (s *State) Mark() Mark { return s.mark }
 
-// ReplacedACLs returns the nodes whose ACL the last [State.Step] set, or whose metadata a mirror
+// ReplacedACLs returns the nodes whose ACL or counter the last [State.Step] set, or whose metadata a mirror
 // changed, as they were before it. Such changes fire no watches, so they are not among the effects.
 func (s *State) ReplacedACLs() []*znode.Node { return s.replacedACLs }
 

@@ -180,7 +180,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 			return failed
 		}
 	}
-	replaced := s.aclTargets(ops)
+	replaced := s.metadataTargets(ops)
 	var failed *znode.Error
 	s.results, s.changes, failed = s.tree.Apply(txn, ops, s.results[:0], s.changes)
 	if failed != nil && failed.Code == znode.CodeNoNode {
@@ -193,7 +193,7 @@ func (s *State) operate(id session.ID, ops []znode.Op, limit resultLimit) *znode
 		failed = s.reject(limit.account)
 	}
 	// Commit only if something changed. A request that only checks or reads uses no zxid.
-	if failed == nil && (len(s.changes) > 0 || slices.ContainsFunc(s.results, isSetACL)) {
+	if failed == nil && (len(s.changes) > 0 || slices.ContainsFunc(s.results, changedMetadata)) {
 		s.trackRefills()
 		s.commit(txn, s.changes)
 		s.recordMetadata(replaced)
@@ -216,10 +216,10 @@ func (s *State) limitSpace(txn *znode.Txn) {
 	}
 }
 
-// aclTargets returns the existing nodes that the SetACL operations in ops refer to.
-func (s *State) aclTargets(ops []znode.Op) (nodes []*znode.Node) {
+// metadataTargets returns the existing nodes whose metadata ops change.
+func (s *State) metadataTargets(ops []znode.Op) (nodes []*znode.Node) {
 	for i := range ops {
-		if ops[i].Kind != znode.OpSetACL {
+		if !ops[i].Kind.ChangesMetadata() {
 			continue
 		}
 		if n := s.tree.Get(ops[i].Path); n != nil {
@@ -229,7 +229,7 @@ func (s *State) aclTargets(ops []znode.Op) (nodes []*znode.Node) {
 	return nodes
 }
 
-func isSetACL(r znode.Result) bool { return r.Kind == znode.OpSetACL }
+func changedMetadata(r znode.Result) bool { return r.Kind.ChangesMetadata() }
 
 // choose applies the branch of a Txn that its conditions select.
 func (s *State) choose(id session.ID, req *wire.Request, limit resultLimit) outcome {

@@ -90,6 +90,7 @@ const (
 	KeyGrants   Level = 16 // a role can name an etcd key or key prefix
 	EtcdImport  Level = 16 // etcd keys and leases can be imported with their revisions
 	MovedLeases Level = 16 // standbys and imports keep leased etcd keys, and the order of revisions
+	Raises      Level = 16 // a sequence counter can be raised without writing the node's data
 
 	Parts       Level = 16 // a large write can be replicated in parts
 	JobKeys     Level = 16 // a queue item can have a de-duplication key

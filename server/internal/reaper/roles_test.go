@@ -196,7 +196,7 @@ func TestEtcdAndMirrorWritesEvictQueues(t *testing.T) {
 func TestImportedEmptyQueueStays(t *testing.T) {
 	s := newSite(t, state.LevelNewest)
 	items := znode.Op{Kind: znode.OpCreate, Path: "/items", Mode: znode.ModeContainer, Provisional: true}
-	s.must(s.multi(0, items, znode.Op{Kind: znode.OpSet, Path: items.Path, Counters: &znode.Counters{Sequence: 7}}))
+	s.must(s.multi(0, items, znode.Op{Kind: znode.OpRaise, Path: items.Path, Counters: &znode.Counters{Sequence: 7}}))
 	s.run(3000)
 	if !s.exists(items.Path) {
 		t.Error("the queue is gone")
