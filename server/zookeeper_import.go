@@ -16,7 +16,7 @@ import (
 //
 //	AwaitImport is not set                           serve
 //	the cluster takes over, or took over             serve, unless the migration forbids it
-//	it has ever had a node, and no import is open    serve
+//	it has had a node, and no import is unfinished   serve
 //	this server or a reachable peer has old data     reject
 //	otherwise                                        serve
 //
@@ -25,7 +25,9 @@ import (
 // mayAwaitImport reports whether none of the first three rows matches the local state.
 func (r *replica) mayAwaitImport() (may bool) {
 	if z := &r.config.ZooKeeper; z.AwaitImport && !z.TakeOver {
-		r.read(func(st *store) { may = st.Migration().Phase == migration.None && (st.Importing() || !st.HadNodes()) })
+		r.read(func(st *store) {
+			may = st.Migration().Phase == migration.None && (st.ImportUnfinished() || !st.HadNodes())
+		})
 	}
 	return may
 }

@@ -280,7 +280,7 @@ func (s *State) commit(txn znode.Txn, changes []znode.Change) {
 		s.recordDeletions(changes)
 		s.advanceHeads(changes)
 		s.followRefilling(changes)
-		s.imported.follow(changes)
+		s.followImport(changes)
 	}
 }
 

@@ -15,23 +15,30 @@ import (
 // imported tracks the progress of an import ([wire.ImportPart]). Any other change to the nodes
 // aborts it.
 type imported struct {
-	id    uint64 // 0 if there was no import, or nodes have changed since
-	next  uint64 // number of the next expected part
+	id    uint64 // 0 if there was no import, or it is forgotten; see followImport
+	next  uint64 // number of the next expected part; 0 if the import was aborted
 	ended bool   // the last part was applied
 }
 
 // underWay reports whether more parts may follow. Nodes do not expire meanwhile, because their
 // children may still be missing.
-func (i *imported) underWay() bool { return i.id != 0 && !i.ended }
+func (i *imported) underWay() bool { return i.next != 0 && !i.ended }
 
-// Importing reports whether an import is unfinished. [Batch.Reap] has no effect meanwhile.
+// Importing reports whether an import is under way. [Batch.Reap] has no effect meanwhile.
 func (s *State) Importing() bool { return s.imported.underWay() }
 
-// follow aborts the import if changes affect any node other than the service's own (see
-// [access.Reserved]).
-func (i *imported) follow(changes []znode.Change) {
-	if i.id != 0 && slices.ContainsFunc(changes, func(c znode.Change) bool { return !access.Reserved(c.Path) }) {
-		*i = imported{}
+// ImportUnfinished reports whether the latest import is under way or was aborted.
+func (s *State) ImportUnfinished() bool { return s.imported.id != 0 && !s.imported.ended }
+
+// followImport aborts or forgets the import if changes affect any node other than the service's own
+// (see [access.Reserved]).
+func (s *State) followImport(changes []znode.Change) {
+	switch {
+	case s.imported.next == 0, !slices.ContainsFunc(changes, func(c znode.Change) bool { return !access.Reserved(c.Path) }):
+	case s.has(feature.Aborts) && !s.imported.ended:
+		s.imported.next = 0
+	default:
+		s.imported = imported{}
 	}
 }
 

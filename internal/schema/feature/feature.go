@@ -91,6 +91,7 @@ const (
 	EtcdImport  Level = 16 // etcd keys and leases can be imported with their revisions
 	MovedLeases Level = 16 // standbys and imports keep leased etcd keys, and the order of revisions
 	Raises      Level = 16 // a sequence counter can be raised without writing the node's data
+	Aborts      Level = 16 // an aborted import counts as unfinished until another one ends
 
 	Parts       Level = 16 // a large write can be replicated in parts
 	JobKeys     Level = 16 // a queue item can have a de-duplication key

@@ -88,6 +88,20 @@ func TestEnsembleAwaitsImport(t *testing.T) {
 	expectServing(t, cluster, "after deleting every node and restarting", true)
 }
 
+func TestAbortedImportKeepsWaiting(t *testing.T) {
+	cluster := startAwaiting(t, 1, 1)
+	cl := cluster.Client(t)
+	if _, err := copyOf("/a").Stage(t.Context(), cl, func(int) {}); err != nil {
+		t.Fatal(err)
+	}
+	if err := cl.Delete(t.Context(), "/a"); err != nil {
+		t.Fatal(err)
+	}
+	expectServing(t, cluster, "after deleting the nodes of an unfinished import", false)
+	write(t, copyOf("/b"), cl)
+	expectServing(t, cluster, "after another import", true)
+}
+
 func TestEmptyImportEndsWait(t *testing.T) {
 	cluster := startAwaiting(t, 1, 1)
 	nodes, cl := copyOf(), cluster.Client(t)
