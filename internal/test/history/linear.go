@@ -14,6 +14,7 @@ import (
 // search looks for an order of operations that explains all answers.
 type search struct {
 	start  tree
+	raised bool // see History.Raised
 	calls  []*call
 	ranked []*call
 	calm   calm
@@ -140,7 +141,7 @@ func (s *search) carry(from *state, c *call) (*state, comparison) {
 		next.tree = from.tree
 		return &next, comparison{}
 	}
-	diff := comparison{s: &next}
+	diff := comparison{s: &next, raised: s.raised}
 	if !diff.answer(&op.In, &want, &op.Out, from.tree) {
 		return nil, diff
 	}
