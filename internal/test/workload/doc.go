@@ -31,6 +31,17 @@
 //
 // [Locks] is another run: the clients compete for two locks and a leadership, and use what these protect behind a gate.
 //
+// # Recipes
+//
+// [Recipes] is a run that checks the rules of feature level 16 itself, also while the level rises:
+//
+//	F1  Keys and pauses are rejected only until the level has risen.
+//	F2  No job is lost or finished twice, and a key admits one job.
+//	F3  A queue delivers nothing between its pause and its resumption.
+//	F4  Idle queues and job errors give way to a write that needs their space, and jobs do not.
+//	F5  A parent with data stays after its last child.
+//	F6  A semaphore keeps its limit, although its node comes and goes.
+//
 // # Steady load
 //
 // [Writers] is a simpler load that checks each response itself and measures latency.
@@ -47,7 +58,7 @@
 //
 // # What it does not do
 //
-// It does not check results, except that a run ends with an error if a call fails for a reason that neither the tree nor a fault
+// Run does not check results, except that it ends with an error if a call fails for a reason that neither the tree nor a fault
 // explains. It creates no containers with children, and no TTL nodes that could expire, because the history does not contain the
 // service's own deletions. It uses no guards but versions, and no whole-tree operations.
 package workload
