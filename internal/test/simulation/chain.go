@@ -21,6 +21,7 @@ type chain struct {
 // promotion of f's standby.
 func (f *failover) startChain() (finish func()) {
 	last := site{newServers(f.newCluster("chained-"), state.New()), f.standby.root}
+	last.holdLevel = f.standby.holdLevel
 	if !last.found(1) || !last.prepare(state.LevelNewest) {
 		return func() {}
 	}
@@ -50,7 +51,11 @@ func (c *chain) follow(*step) {
 	}
 	c.checked = c.record.Checkpoint
 	c.count("complete states in a chain")
-	if !slices.ContainsFunc(c.upstream.past, func(s sourceState) bool { return c.copy.copies(s.image) }) {
+	isCopied := func(s sourceState) bool {
+		// A mirror at level 15 leaves out etcd's leases.
+		return c.copy.copies(s.image) || c.source.holdLevel && c.copy.copies(s.durable(false))
+	}
+	if !slices.ContainsFunc(c.upstream.past, isCopied) {
 		c.fail("M1: at checkpoint %+v the end of a chain equals no state of its source", c.checked)
 	}
 }

@@ -15,17 +15,20 @@
 // links and disks. [RunHalfFailure] keeps one server or connection half broken, and
 // [RunLargeWrites] narrows all links, and adds clients whose large writes are interrupted and resent.
 // Some of its runs begin with an observer, and with callers that give up beside a narrow link.
+// [RunRaise] and [RunStandbyRaise] raise the feature level under faults, beside the recipes that it
+// changes or beside a mirror.
 //
 // The faults include power loss, failing fsyncs, partitions, clock drift and preemption. Clusters
 // start with one to five voters. TestHistories runs 75% of its seeds at the newest feature level,
 // raises the level under faults in 20%, and stays at the previous one in 5%. TestStandby,
-// TestCatchUp and TestLargeWrites run half as many seeds, and TestSharedSession and TestExpiry a tenth.
+// TestCatchUp and TestLargeWrites run half as many seeds, TestRaise a fifth, and TestStandbyRaise,
+// TestSharedSession and TestExpiry a tenth.
 //
 // # Running
 //
 // make simulate needs Linux, and is fastest with TMPDIR on tmpfs. TESTS selects TestLog (the log
 // alone), TestHistories (servers and clients), TestCatchUp, TestStandby, TestSharedSession, TestHalfFailures,
-// TestLargeWrites, TestExpiry (time bounds), or for a TTL of one hour
+// TestLargeWrites, TestRaise, TestStandbyRaise, TestExpiry (time bounds), or for a TTL of one hour
 // TestLongTTLOnSlowLinks, TestLongTTLOnSlowDisks and TestLongTTLWithStalls.
 // A campaign of 40 or more seeds also requires the situations in situations_test.go.
 //
@@ -35,9 +38,9 @@
 //
 // # Checks
 //
-// Violations start with the name of a rule. Package raftcheck defines R1 to R10, and package history
-// most properties that start with P. The truth runs the service's own state machine, so it only
-// tells the following models what was decided, and when:
+// Violations start with the name of a rule. Package raftcheck defines R1 to R10, package workload
+// F1 to F6, and package history most properties that start with P. The truth runs the service's own
+// state machine, so it only tells the following models what was decided, and when:
 //
 //	P9  All replicas apply the same commands and reach the same state, also through snapshots.
 //	P12 A healthy cluster makes progress.
@@ -153,5 +156,7 @@
 //     anonymous, apart from one administrator and one revoked user.
 //   - Users change, members move and disks are rolled back only outside the random faults.
 //   - Except in H1, a watch gap or a compaction error is accepted even if the server has the history.
+//   - No client provokes level 16's admission rules, such as those for mixed locks, for children of
+//     etcd keys, and for roles that name etcd keys.
 //   - No server reaches its memory limit. Other tests cover that.
 package simulation

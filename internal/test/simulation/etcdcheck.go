@@ -72,7 +72,8 @@ func storeEtcdNode(s *etcdmodel.State, path string, n *znode.Node) bool {
 	case parent == etcdSpace.Leases() && n == nil:
 		delete(s.Leases, lease)
 	case parent == etcdSpace.Leases():
-		s.Leases[lease] = etcdmodel.Lease{TTL: n.Record().TTLMS / 1000, Renewed: int64(n.Stat().Mzxid)}
+		// A promotion replaces a lease with one for the time that was left, which can be below a second.
+		s.Leases[lease] = etcdmodel.Lease{TTL: max(n.Record().TTLMS/1000, 1), Renewed: int64(n.Stat().Mzxid)}
 	case path == etcdSpace.Compacted() && n != nil:
 		s.Compacted, _ = strconv.ParseInt(string(n.Data()), 10, 64) // the model will disagree with 0
 	default:

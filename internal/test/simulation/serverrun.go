@@ -26,9 +26,10 @@ type serverRun struct {
 	cfg     Config
 	faults  []fault
 	large   bool                     // see [RunLargeWrites]
+	raise   bool                     // see [RunRaise]
 	workers []string                 // their hosts, and one for the workload itself
-	history *history.History         // nil if the workers took turns at locks
-	uses    map[string][]history.Use // if they did
+	history *history.History         // nil if the workers used locks or other recipes
+	uses    map[string][]history.Use // if they used locks
 }
 
 // RunServers runs servers under faults and checks what their clients observe.
@@ -50,6 +51,9 @@ func (r *serverRun) run(t *testing.T) *Result {
 			voters = max(voters, 2) // so that there are links
 		}
 		first, last := chooseLevels(c.rng)
+		if r.raise {
+			first, last = state.LevelFloor, state.LevelNewest
+		}
 		r.holdLevel = first < state.LevelNewest
 		if !c.found(voters) || !r.prepare(first) {
 			return
@@ -110,10 +114,14 @@ func (r *serverRun) work(level state.Level) {
 	working, cancel := context.WithTimeout(context.Background(), serverFaultsLast+faultLasts)
 	defer cancel()
 	var err error
-	if r.rng.IntN(lockRuns) == 0 {
+	switch {
+	case r.raise:
+		others.run(func(ctx context.Context) { site{r.servers, "/"}.takeTokens(ctx, new(history.Tokens)) })
+		err = r.useRecipes(working, cfg)
+	case r.rng.IntN(lockRuns) == 0:
 		cfg.Operations /= lockShare
 		r.uses, err = workload.Locks(working, cfg)
-	} else {
+	default:
 		r.history, err = workload.Run(working, cfg)
 	}
 	stop() // a workload that fails early does not call Calm
@@ -201,6 +209,7 @@ func (r *serverRun) judge(counts map[string]int) (violations []error) {
 	if r.history == nil {
 		return violations
 	}
+	r.history.Raised = r.holdLevel && r.truth.st.Level() == state.LevelNewest
 	report := history.CheckHistory(r.history, checkWithin)
 	if report.Err() == nil { // the outcomes that the truth knows leave the search fewer choices
 		report = history.CheckHistory(r.truth.fates.settle(r.history), checkWithin)

@@ -69,6 +69,16 @@ func TestStandby(t *testing.T) {
 	overSeeds(t, (*runs+1)/2, RunStandby, standbySituations...)
 }
 
+// TestRaise raises the feature level under faults, while clients use the recipes that it changes.
+func TestRaise(t *testing.T) {
+	overSeeds(t, (*runs+4)/5, RunRaise, raiseSituations...)
+}
+
+// TestStandbyRaise is TestStandby with a raise of both clusters' feature level.
+func TestStandbyRaise(t *testing.T) {
+	overSeeds(t, (*runs+9)/10, RunStandbyRaise, "raised beside a mirror")
+}
+
 // TestExpiry checks that everything expires on time, at each pace.
 func TestExpiry(t *testing.T) {
 	overSeeds(t, max(*runs/10, len(paces)), RunExpiry)

@@ -45,6 +45,11 @@ var largeWriteSituations = []string{
 	"upload joined", "join without its upload", "upload resumed", "upload restored from a snapshot",
 }
 
+var raiseSituations = []string{
+	"raised under faults", "write rejected before the raise", "jobs finished", "job de-duplicated", "job delivered again",
+	"queue paused", "permits held", "quota filled", "quota filled across the raise", "job error evicted", "tokens taken",
+}
+
 var catchUpSituations = []string{
 	"session outlasts a snapshot", "watch fired by a snapshot", "watch gap", "etcd watch compacted",
 	"write applied in a snapshot", "session abandoned in a snapshot", "read before a write in a snapshot",

@@ -20,7 +20,9 @@ import (
 // RunStandby mirrors one cluster to another under faults, promotes the standby, and fails back.
 // On the way it restores a backup, and some runs end with switch-overs. See [RunServers] for the
 // requirements.
-func RunStandby(t *testing.T, cfg Config) *Result {
+func RunStandby(t *testing.T, cfg Config) *Result { return runStandby(t, cfg, state.LevelNewest) }
+
+func runStandby(t *testing.T, cfg Config, first state.Level) *Result {
 	return simulate(t, cfg, func(_ *testing.T, c *cluster) {
 		a := site{newServers(c, state.New()), "/app"}
 		b := site{newServers(c.newCluster("standby-"), state.New()), "/copies/app"}
@@ -28,7 +30,8 @@ func RunStandby(t *testing.T, cfg Config) *Result {
 			a.root, b.root = "/", "/" // which includes etcd's keys
 		}
 		for _, s := range []site{a, b} {
-			if !s.found(oneOf(c.rng, 1, 1, 3)) || !s.prepare(state.LevelNewest) {
+			s.holdLevel = first < state.LevelNewest
+			if !s.found(oneOf(c.rng, 1, 1, 3)) || !s.prepare(first) {
 				return
 			}
 		}
@@ -167,6 +170,9 @@ func (f *failover) startWork() *group {
 	work.run(func(ctx context.Context) { f.source.inSessions(ctx, 3*thinkMean, f.source.passJob) })
 	work.run(func(ctx context.Context) { f.source.takeTokens(ctx, new(history.Tokens)) })
 	work.run(f.writeToStandby)
+	if f.standby.holdLevel {
+		work.run(f.raise)
+	}
 	work.run(func(ctx context.Context) { f.backup = f.source.keepBackups(ctx) })
 	if f.source.root == "/" {
 		etcd := f.source.newEtcdClient()
