@@ -45,6 +45,8 @@ ACQUISITIONS ?= 1000000
 
 ## run servers in namespaces under random faults, FOR=10m; SEED=n repeats a run (root)
 suite.chaos = ./internal/test/chaos -run 'TestChaos$$' -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC) -chaos.rtt $(RTT)
+## raise the feature level of upgraded clusters under chaos, FOR=10m (needs root and the git history)
+suite.chaos-raise = ./internal/test/chaos -run 'TestRaise$$' -timeout 0 -args -upgrade.required -chaos.for $(FOR) -chaos.seed $(SEED)
 ## run chaos on a secured cluster, with every protocol and membership changes
 suite.chaos-mixed = ./internal/test/chaos -run 'TestMixedProtocols$$' -timeout 0 -args -chaos.for $(FOR) -chaos.seed $(SEED) -chaos.fsync $(FSYNC) -chaos.rtt $(RTT)
 ## run chaos on servers at their memory limit, with Java sessions (needs Java and libzookeeper-java)

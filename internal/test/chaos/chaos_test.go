@@ -30,6 +30,7 @@ func TestChaos(t *testing.T) {
 		t.Skip("-short: chaos takes ten seconds at least")
 	}
 	cfg := chaos.Config{Seed: *seed, Servers: *servers, For: *duration, Operations: *operations, Clients: 10, Calm: *calm, Network: true}
+	cfg.Recipes = *duration > 0 // TestRaise has a short round of them
 	names := *faults
 	if *duration == 0 {
 		cfg.Rounds, cfg.Network, cfg.Operations, cfg.Calm, names = 1, false, 200, time.Minute, "kill,pause"

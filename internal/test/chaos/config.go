@@ -19,6 +19,13 @@ type Config struct {
 	Servers int // 3 or more
 	Faults  []Kind
 
+	// Recipes adds workload.Recipes to each round.
+	Recipes bool
+
+	// Founder, the latest release's coxswain, requires Recipes. If it is set, it creates the cluster,
+	// which Binary takes over at that release's feature level. The first round raises the level.
+	Founder string
+
 	// Cox is the path of cox. If it is set, the cluster uses TLS and requires a login, and each round
 	// also runs a contract.Workload and changes the membership.
 	Cox string

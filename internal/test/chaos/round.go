@@ -34,14 +34,16 @@ func (r *run) round(ctx context.Context, n int) (found []string, err error) {
 	var recorded *history.History
 	var failed error
 	var load sync.WaitGroup
-	load.Go(func() {
-		recorded, failed = r.Load(limited, Work{
-			Seed: seed, Cluster: r.site.cluster, Dial: r.dial, Root: root, Operations: r.Operations, Clients: r.Clients,
-			Think: takes * time.Duration(r.Clients) / time.Duration(max(r.Operations, 1)),
-			Calm:  func() { <-healed },
-		})
-	})
-	var mixed []string
+	work := Work{
+		Seed: seed, Cluster: r.site.cluster, Dial: r.dial, Root: root, Operations: r.Operations, Clients: r.Clients,
+		Think: takes * time.Duration(r.Clients) / time.Duration(max(r.Operations, 1)),
+		Calm:  func() { <-healed },
+	}
+	load.Go(func() { recorded, failed = r.Load(limited, work) })
+	var mixed, recipes []string
+	if r.Recipes {
+		load.Go(func() { recipes = r.recipeRound(limited, n, work, takes) })
+	}
 	if r.deployment != nil {
 		load.Go(func() { mixed = r.mixedRound(limited, n, seed, healed) })
 	}
@@ -63,6 +65,7 @@ func (r *run) round(ctx context.Context, n int) (found []string, err error) {
 	}
 	load.Wait()
 	found = append(found, mixed...)
+	found = append(found, recipes...)
 	switch {
 	case err != nil:
 		return found, err
@@ -73,6 +76,9 @@ func (r *run) round(ctx context.Context, n int) (found []string, err error) {
 	}
 	found = append(found, r.checkResidents(ctx)...)
 	found = append(found, r.agree(ctx)...)
+	if recorded != nil {
+		recorded.Raised = r.raisesIn(n)
+	}
 	report := r.judge(recorded)
 	for _, v := range report.Violations {
 		found = append(found, v.Error())

@@ -166,11 +166,16 @@ func (r *run) open(ctx context.Context) error {
 	}
 	ready, cancel := context.WithTimeout(ctx, startWait)
 	defer cancel()
-	if s.cluster, err = process.StartAt(ready, r.Binary, r.Dir, places, extra...); err != nil {
+	if s.cluster, err = process.StartAt(ready, cmp.Or(r.Founder, r.Binary), r.Dir, places, extra...); err != nil {
 		return err
 	}
 	r.undo = append(r.undo, s.cluster.Close)
 	r.site = s
+	if r.Founder != "" {
+		if err := r.upgrade(ready); err != nil {
+			return err
+		}
+	}
 	if r.deployment != nil {
 		if err := r.deployment.Secure(ready, s.cluster); err != nil {
 			return err

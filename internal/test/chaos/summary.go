@@ -19,6 +19,7 @@ type Summary struct {
 	Undecided  int            // rounds whose check gave up
 	Faults     map[string]int // by kind
 	Mixed      map[string]int // completed operations of the mixed workload, and membership changes
+	Recipes    map[string]int // situations of workload.Recipes
 	LeftOut    []string       // kinds that could not be made, with the reason
 	Violations []string
 
@@ -34,7 +35,7 @@ type Summary struct {
 }
 
 func newSummary(seed uint64) Summary {
-	return Summary{Seed: seed, Faults: map[string]int{}, Mixed: map[string]int{}}
+	return Summary{Seed: seed, Faults: map[string]int{}, Mixed: map[string]int{}, Recipes: map[string]int{}}
 }
 
 func (s *Summary) writes(d time.Duration) { s.SlowestWrite = max(s.SlowestWrite, d) }
@@ -47,6 +48,9 @@ func (s Summary) String() string {
 		s.SlowestWrite.Milliseconds(), s.SlowestDigest.Milliseconds(), s.Processes)
 	if len(s.Mixed) > 0 {
 		text += "; mixed: " + counts(s.Mixed)
+	}
+	if len(s.Recipes) > 0 {
+		text += "; recipes: " + counts(s.Recipes)
 	}
 	if len(s.SilentNames) > 0 {
 		text += "; with silent name servers: " + counts(s.SilentNames)
