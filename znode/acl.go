@@ -130,6 +130,11 @@ func (t *Tree) mayChange(c *access.Caller, op *Op, n *Node) *Error {
 	return nil
 }
 
+// MayDelete reports whether c has the permission to delete the existing node n.
+func (t *Tree) MayDelete(c *access.Caller, n *Node) bool {
+	return t.mayChange(c, &Op{Kind: OpDelete, Path: n.at.path}, n) == nil
+}
+
 // waivesPermission reports whether op deletes an ephemeral node of the writing session, which needs
 // no permission. Closing the session would delete the node too, and a contender that cannot leave
 // would block the others. ZooKeeper clients keep ZooKeeper's rule.

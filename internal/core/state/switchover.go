@@ -118,8 +118,8 @@ func (w directWriter) MayRelease(n *znode.Node) bool {
 }
 
 // mayEvict reports whether session by may disconnect the session holder. It may if it could kill
-// that session, or if it administers holder's namespace or all its ephemeral nodes, because it could
-// then delete those nodes anyway.
+// that session, or if it administers holder's namespace, or administers and may delete all of holder's
+// ephemeral nodes.
 func (s *State) mayEvict(by, holder session.ID) bool {
 	namespace := s.NamespaceOf(holder)
 	return s.mayKill(by, holder) == nil ||
@@ -130,7 +130,8 @@ func (s *State) mayEvict(by, holder session.ID) bool {
 func (s *State) administersEphemerals(caller *access.Caller, holder session.ID) bool {
 	allowed := true
 	s.tree.Ephemerals(uint64(holder), "/", "", func(path string) bool {
-		allowed = caller.Allowed(access.Admin, path, s.tree.Get(path).ACL())
+		n := s.tree.Get(path)
+		allowed = caller.Allowed(access.Admin, path, n.ACL()) && s.tree.MayDelete(caller, n)
 		return allowed
 	})
 	return allowed
