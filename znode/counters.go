@@ -56,7 +56,7 @@ func (n *Node) raiseCounters(txn *Txn, op *Op) *Error {
 // raise applies an OpRaise to n. Of n's stat, only the cversion changes.
 func (t *Tree) raise(txn *Txn, op *Op, n *Node) (Result, *Error) {
 	next := *n
-	if err := cmp.Or(mayRaise(txn.Caller, op, n), next.raiseCounters(txn, op)); err != nil {
+	if err := cmp.Or(permit(txn.Caller, access.Create, n), next.raiseCounters(txn, op)); err != nil {
 		return Result{}, err
 	}
 	t.do(step{old: n, new: &next})

@@ -1,6 +1,10 @@
 package znode
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/coxswain-io/coxswain/access"
+)
 
 func TestSequenceOf(t *testing.T) {
 	for path, want := range map[string]int64{
@@ -48,5 +52,16 @@ func TestCountersOnlyRise(t *testing.T) {
 	}
 	if loaded, err := load(records(tree)); err != nil || loaded.Digest() != tree.Digest() {
 		t.Errorf("the tree does not load as it was: %v", err)
+	}
+}
+
+func TestRaiseNeedsCreatePermissionEvenWithoutEffect(t *testing.T) {
+	tree, readOnly := NewTree(), access.List{{Perms: access.Read, ID: access.ID{Scheme: access.World, Name: "anyone"}}}
+	if _, _, err := tree.Apply(Txn{Zxid: 1}, []Op{{Kind: OpCreate, Path: "/a", ACL: readOnly}}, nil, nil); err != nil {
+		t.Fatal(err)
+	}
+	reader := Txn{Zxid: 2, Caller: new(access.Table).StrictCaller(access.Identity{})}
+	if _, _, err := tree.Apply(reader, []Op{{Kind: OpRaise, Path: "/a", Counters: new(Counters)}}, nil, nil); err == nil || err.Code != CodeNoAuth {
+		t.Errorf("got %v, want NoAuth", err)
 	}
 }
