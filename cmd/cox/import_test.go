@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -174,6 +175,25 @@ func TestImportCountsOnlyAnACLThatStays(t *testing.T) {
 		t.Errorf("exit status %d, %s", status, stderr)
 	}
 	mustCox(t, cluster, file, "import", "--replace", "-")
+}
+
+func TestImportRaisesNoCounterForNumberedUser(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	super, password := filepath.Join(dir, "super"), filepath.Join(dir, "password")
+	if err := errors.Join(os.WriteFile(super, []byte("root:rootpass"), 0o600), os.WriteFile(password, []byte("rootpass"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	withUser := func(name string) func(stdin string, args ...string) string {
+		cluster := servertest.Start(t, 1, func(c *server.Config) { c.SuperUserFile = super })
+		root := func(stdin string, args ...string) string {
+			return mustCox(t, cluster, stdin, append([]string{"--user", "root", "--password-file", password}, args...)...)
+		}
+		root("", "user", "add", name, "--no-password")
+		return root
+	}
+	source, target := withUser("u0012345678"), withUser("alice")
+	target(source("", "export", access.Root), "import", "--replace", "-")
 }
 
 func TestImportChangesOnlyCounterOfUnchangedParent(t *testing.T) {

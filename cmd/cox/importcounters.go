@@ -76,6 +76,7 @@ func (p *importPlan) planCounters(pair export.Pair, step *importStep) {
 	if n := len(p.parents); n > 0 && p.parents[n-1].path == nodepath.Parent(step.path) {
 		parent := &p.parents[n-1]
 		sequence, ok := parent.sequenceOf(step.path)
+		ok = ok && !access.Reserved(p.wholePath(pair.New.Path))
 		if ok && p.file.Foreign == "" && !(parent.exact && parent.recorded > 0) {
 			parent.named = max(parent.named, sequence+1)
 		}
