@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -228,11 +229,13 @@ func (i *importer) done(nodes *zkimport.Copy) error {
 	return err
 }
 
-// splitPaths splits values such as "/a,/b". A comma that no slash follows is part of a node's name.
+var nextPath = regexp.MustCompile(`\s*,\s*/`)
+
+// splitPaths splits values such as "/a, /b". A comma that no slash follows is part of a node's name.
 func splitPaths(values []string) (paths []string) {
 	for _, value := range values {
-		for i := strings.Index(value, ",/"); i >= 0; i = strings.Index(value, ",/") {
-			paths, value = append(paths, value[:i]), value[i+1:]
+		for at := nextPath.FindStringIndex(value); at != nil; at = nextPath.FindStringIndex(value) {
+			paths, value = append(paths, value[:at[0]]), value[at[1]-1:]
 		}
 		paths = append(paths, value)
 	}

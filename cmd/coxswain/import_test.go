@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,5 +47,12 @@ func TestImportOfFiles(t *testing.T) {
 				t.Errorf("success %v, want %v and %q in:\n%s", ok, test.ok, test.want, text)
 			}
 		})
+	}
+}
+
+func TestSplitPaths(t *testing.T) {
+	got, want := splitPaths([]string{"/a,b,/c , /d", "/e"}), []string{"/a,b", "/c", "/d", "/e"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
