@@ -249,6 +249,9 @@ func (p *replicator) overwrite(root string, d *Delta) *Error {
 	}
 	if r.Role == 0 && old != nil && old.Kind() == r.Kind { // the source or the mirror predates roles
 		r.Role = old.rare().role
+		if r.Role != 0 && r.Aversion > old.rare().aversion {
+			r.Role |= roleACLSet
+		}
 	}
 	if r.Kind.Expires() {
 		r.TouchMS = replicatedMS

@@ -3,6 +3,7 @@ package mirror
 import (
 	"testing"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/server"
@@ -59,6 +60,26 @@ func TestLevel15StandbyKeepsProvisionalNodesPersistent(t *testing.T) {
 			if stat, _, err := to.Exists(t.Context(), path); err != nil || stat.Kind != kind || stat.NumChildren != 1 {
 				t.Errorf("%s is %+v, want %v with its child: %v", path, stat, kind, err)
 			}
+		}
+	})
+}
+
+func TestStandbyThatWasRaisedFirstKeepsParentWhoseACLIsSet(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		held := func(c *server.Config) { c.HoldLevel = true }
+		source, target := servertest.StartVirtual(t, 1, held), servertest.StartVirtual(t, 1, held)
+		from, to := source.Client(t), target.Client(t)
+		create(t, from, root)
+		start(t, sideOf(configOf(source)), sideOf(configOf(target)))
+		awaitNode(t, to, create(t, from, root+"/parent/child", client.ContainerParents()), true)
+		must(t, target.Server(0).RaiseLevel(t.Context(), 16))
+		acl, err := access.ParseList("world:anyone:cdrw")
+		must(t, err)
+		_, err = from.Multi(t.Context(), client.SetACLOp(root+"/parent", acl))
+		must(t, err)
+		awaitNode(t, to, create(t, from, root+"/last"), true)
+		if stat, _, err := to.Exists(t.Context(), root+"/parent"); err != nil || stat.Kind != client.KindPersistent {
+			t.Errorf("the parent is %v, want it to stay: %v", stat.Kind, err)
 		}
 	})
 }
