@@ -43,7 +43,7 @@ type Node struct {
 type extra struct {
 	owner    uint64 // Ephemeral: the session, or the lease
 	ttlMS    int64  // TTL: the lifetime
-	touchMS  int64  // Container, TTL: cluster time when created or last set
+	touchMS  int64  // Container, TTL: cluster time when created or last set; see also [Node.lingerAfter]
 	aversion int64
 	kind     Kind
 	role     Role

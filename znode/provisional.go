@@ -82,7 +82,18 @@ func (n *Node) lingerMS() int64 {
 	if !valid {
 		return 0
 	}
-	return b.FullMS() - b.RefilledMS + bucketLingerMS
+	return b.FillMS() + bucketLingerMS
+}
+
+// lingerAfter keeps the bucket n, which must not be in the tree yet, for as long as its previous
+// version old would have stayed, plus the refill time of the tokens taken since. n's own data does
+// not show that time if its latest caller had a small burst. A new rate starts the count again.
+func (n *Node) lingerAfter(old *Node, before, after tokenbucket.Bucket) {
+	if before.Rate != after.Rate {
+		return
+	}
+	fullMS := old.extra.touchMS + before.FillMS() + after.RefillMS(after.Taken-before.Taken)
+	n.extra.touchMS = max(n.extra.touchMS, fullMS-after.FillMS())
 }
 
 // IsProvisionalBucket reports whether n is a rate limiter's node that goes once it is idle.
@@ -97,5 +108,4 @@ func (n *Node) setBucketRole(provisional bool) {
 		role |= roleProvisional
 	}
 	n.setRole(role)
-	n.hash = n.contentHash() + n.metaHash()
 }

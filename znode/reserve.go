@@ -26,15 +26,16 @@ func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Ch
 		return Result{}, nil, &Error{Code: code, Path: op.Path, Detail: err.Error()}
 	}
 	next := n.withData(txn, &Op{Data: refilled.Encode()})
+	before, _ := tokenbucket.Parse(n.Data())
 	if stored.Provisional {
 		next.setBucketRole(!tokenbucket.IsSetLimit(op.Data))
+		next.lingerAfter(n, before, refilled)
+		next.hash = next.contentHash() + next.metaHash()
 	}
 	t.do(step{old: n, new: next})
 	changes = append(changes, Change{Type: DataChanged, Path: n.at.path, Old: n, New: next})
-	if txn.Rules.Has(feature.Reschedules) {
-		if before, _ := tokenbucket.Parse(n.Data()); before.Limit != refilled.Limit {
-			changes = t.notifyWaiters(txn, next, changes)
-		}
+	if txn.Rules.Has(feature.Reschedules) && before.Limit != refilled.Limit {
+		changes = t.notifyWaiters(txn, next, changes)
 	}
 	return Result{Path: op.Path, Kind: OpReserve, Stat: next.Stat(), Existed: true, Data: next.Data(), Count: count}, changes, nil
 }

@@ -68,6 +68,14 @@ func (b Bucket) LevelAfter(seconds float64) float64 {
 // FullMS returns the cluster time at which b is full, unless more is reserved.
 func (b Bucket) FullMS() int64 { return b.RefilledMS + int64(b.waitMS(b.Taken+b.Burst)) + 1 }
 
+// FillMS returns how long after its latest refill b is full.
+func (b Bucket) FillMS() int64 { return b.FullMS() - b.RefilledMS }
+
+// RefillMS returns how long n tokens take to refill. It is negative if n is.
+func (b Bucket) RefillMS(n int64) int64 {
+	return int64(min(max(float64(n)/b.Rate*1000, -foreverMS), foreverMS))
+}
+
 // waitMS returns how long it takes until the tokens before end are due.
 func (b Bucket) waitMS(end int64) float64 {
 	return min(max(b.MissingBefore(end), 0)/b.Rate*1000, foreverMS)

@@ -257,3 +257,26 @@ func TestLoadedLimiterGoesBesideZooKeeperPort(t *testing.T) {
 		t.Errorf("%d nodes were deleted, want the idle limiter", deleted)
 	}
 }
+
+// At one token per second, the bucket is full once as many seconds have passed as tokens were taken.
+func TestLimiterStaysUntilItsLargestBurstHasRefilled(t *testing.T) {
+	for _, burst := range []int64{1, 100} {
+		l := newLeader(t, state.LevelNewest)
+		take := func(second, tokens, burst int64) {
+			full := tokenbucket.Bucket{Rate: 1, Burst: burst, Level: float64(burst), DrawsMS: 1}
+			request := tokenbucket.WithLimit(tokenbucket.Reserve(tokenbucket.Call{Tokens: tokens}), 1, burst)
+			l.commit(znode.Txn{ClockMS: 1000 * second, TimeMS: 1000 * second},
+				znode.Op{Kind: znode.OpCreate, Path: "/limiter", Data: full.Encode(), Flags: znode.CreateIfAbsent, Provisional: true},
+				znode.Op{Kind: znode.OpReserve, Path: "/limiter", Data: request})
+		}
+		const start, later, linger = 100, 50, 60
+		take(start, 100, 100)
+		for second := range int64(later) {
+			take(start+second+1, 1, burst)
+		}
+		const goneMS = 1000 * (start + 100 + later + linger)
+		if n := l.st.Tree().Get("/limiter"); n.ExpiredIfChildless(goneMS) || !n.ExpiredIfChildless(goneMS+100) {
+			t.Errorf("burst %d: the limiter does not expire a minute after it has refilled", burst)
+		}
+	}
+}
