@@ -21,6 +21,7 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 // These tests run in virtual time, in which a sleep lets the servers' timers fire.
@@ -171,6 +172,17 @@ func TestPromotedStandbyWaitsTheWholeDelay(t *testing.T) {
 		wantError(t, err, nil)
 		standby.want(raiseDelay-5*time.Second, health.RaisePending, "")
 		standby.wantRaiseWithin(20 * time.Second)
+	})
+}
+
+func TestPromotedStandbyWaitsAfterItsMirrorIsForgotten(t *testing.T) {
+	withWaitingStandby(t, func(t *testing.T, _ *servertest.Cluster, standby *upgraded) {
+		c := standby.Client(t)
+		_, err := mirror.Promote(t.Context(), c, "/app", 0, false, time.Minute)
+		wantError(t, err, nil)
+		wantError(t, c.Mirror(t.Context(), wire.MirrorCommand{Action: wire.MirrorForget, Path: "/app"}), nil)
+		standby.want(raiseDelay-15*time.Second, health.RaisePending, "")
+		standby.wantRaiseWithin(30 * time.Second)
 	})
 }
 
