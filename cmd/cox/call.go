@@ -30,6 +30,8 @@ type call struct {
 
 	mirrorsChecked bool // warnOfMirroredAccess has run
 
+	incomplete error // fails the command after it has finished; see [call.subtree]
+
 	stale    *client.Client // client for --level stale; created on demand
 	upToDate time.Time      // the stale read was current as of this time; zero if unknown
 }
@@ -104,7 +106,8 @@ func (c *call) run(ctx context.Context) error {
 		// Turn off bracketed paste, because the program may read /dev/tty, as sudo does.
 		editor.state.suspendPaste()
 	}
-	return c.finish(c.verb.run(c))
+	err := c.verb.run(c)
+	return c.finish(cmp.Or(err, c.incomplete))
 }
 
 // finish cleans up after a command that returned err. It prepares a hint for the error. If the

@@ -16,7 +16,7 @@ var skipUnreadableOption = parse.Flag("", "skip-unreadable", "omit the nodes tha
 
 // subtree is [call.listSubtree] with a warning on stderr if unreadable nodes were skipped. Without
 // --skip-unreadable, the command then finishes its output but exits with [exitNoAnswer]. In a
-// script, which has no status per command, it fails.
+// script, which has no status per command, it finishes and then fails.
 func (c *call) subtree(root string, visit func(client.Entry) error, with ...client.ReadOption) (client.Zxid, error) {
 	z, complete, err := c.checkedSubtree(root, visit, with...)
 	switch {
@@ -24,7 +24,7 @@ func (c *call) subtree(root string, visit func(client.Entry) error, with ...clie
 	case c.Has(skipUnreadableOption.Long):
 		c.out.Note("skipped unreadable nodes below %s; tree shows them", parse.Quote(root))
 	case c.shell.mode == script:
-		return z, unreadableBelow(root)
+		c.incomplete = unreadableBelow(root)
 	default:
 		c.out.Note("the result is incomplete: %v", unreadableBelow(root))
 		c.shell.status = exitNoAnswer
