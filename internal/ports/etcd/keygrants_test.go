@@ -6,7 +6,9 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
@@ -159,6 +161,30 @@ func TestKeyGrantsConfineLeasesAndLocks(t *testing.T) {
 		token := must(app.Authenticate(ctx, "app", keyGrantPassword)).Token
 		c.wantJSON("/v3/lock/lock", `{"name":"YS8="}`, "200 OK", "Authorization", token)            // a/
 		c.wantJSON("/v3/lock/lock", `{"name":"Yi8="}`, "permission denied", "Authorization", token) // b/
+	})
+}
+
+func TestDeniedRenewalSparesOtherLeasesOnItsStream(t *testing.T) {
+	testKeyGrants(t, func(t *testing.T, c *keyGrantCluster) {
+		app, everyone, ctx := c.user("app", "cdrw %[1]s prefix=a/"), c.user("all", "cdrw %[1]s prefix="), c.ctx
+		c.Delay(time.Millisecond) // so that the renewals queue up
+		var leases []clientv3.LeaseID
+		for range 9 {
+			leases = append(leases, must(app.Grant(ctx, 60)).ID)
+		}
+		for _, shared := range []int{0, 4} {
+			must(everyone.Put(ctx, fmt.Sprint("b/", shared), "", clientv3.WithLease(leases[shared])))
+		}
+		stream := must(pb.NewLeaseClient(app.ActiveConnection()).LeaseKeepAlive(ctx))
+		for _, id := range leases {
+			must(0, stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(id)}))
+		}
+		for _, id := range slices.Concat(leases[1:4], leases[5:]) {
+			if r, err := stream.Recv(); err != nil || r.ID != int64(id) || r.TTL != 60 {
+				t.Fatalf("renewing lease %d: got %v, %v", id, r, err)
+			}
+		}
+		c.wantError(errorOf(stream.Recv()), rpctypes.ErrGRPCPermissionDenied)
 	})
 }
 

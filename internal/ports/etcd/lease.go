@@ -2,8 +2,10 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"math"
 	"math/rand/v2"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -42,35 +44,61 @@ func (s leaseService) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest)
 
 // LeaseKeepAlive renews leases, batching the queued requests into one write. A client sends all its
 // renewals on one stream, and could not keep thousands of leases alive with a commit for each.
+//
+// A lease that the caller may not renew ends the stream, but only after the queued renewals.
 func (s leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	requests, ctx := receive(stream.Context(), stream.Recv, kv.OpsMax)
-	for {
-		txn := kv.Op{Kind: kv.Txn}
+	var denied error
+	for denied == nil || len(requests) > 0 {
+		var renewals []kv.Op
 		select {
 		case r, open := <-requests:
 			if !open {
 				return nil
 			}
-			txn.Then = append(txn.Then, kv.Op{Kind: kv.Renew, Lease: r.ID})
+			renewals = append(renewals, kv.Op{Kind: kv.Renew, Lease: r.ID})
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-s.closing.Done():
 			return rpctypes.ErrGRPCStopped
 		}
-		for len(requests) > 0 && len(txn.Then) < kv.OpsMax {
-			txn.Then = append(txn.Then, kv.Op{Kind: kv.Renew, Lease: (<-requests).ID})
+		for len(requests) > 0 && len(renewals) < kv.OpsMax {
+			renewals = append(renewals, kv.Op{Kind: kv.Renew, Lease: (<-requests).ID})
 		}
-		result, err := do(ctx, &txn, false)
-		if err != nil {
+		if err := s.renew(ctx, stream, renewals); isDenied(err) {
+			denied = err
+		} else if err != nil {
 			return err
 		}
-		h := s.header(result.Revision)
-		for i := range txn.Then {
-			if err := stream.Send(&pb.LeaseKeepAliveResponse{Header: h, ID: txn.Then[i].Lease, TTL: result.Results[i].TTL}); err != nil {
+	}
+	return denied
+}
+
+// renew commits renewals and sends their responses. One denied renewal fails its transaction, so
+// renew then splits the batch until it has committed all the others.
+func (s leaseService) renew(ctx context.Context, stream pb.Lease_LeaseKeepAliveServer, renewals []kv.Op) error {
+	result, err := do(ctx, &kv.Op{Kind: kv.Txn, Then: renewals}, false)
+	if isDenied(err) && len(renewals) > 1 {
+		for half := range slices.Chunk(renewals, (len(renewals)+1)/2) {
+			if err := s.renew(ctx, stream, half); err != nil && !isDenied(err) {
 				return err
 			}
 		}
 	}
+	if err != nil {
+		return err
+	}
+	h := s.header(result.Revision)
+	for i := range renewals {
+		if err := stream.Send(&pb.LeaseKeepAliveResponse{Header: h, ID: renewals[i].Lease, TTL: result.Results[i].TTL}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isDenied(err error) bool {
+	return err != nil && errors.Is(statusOf(err).Err(), rpctypes.ErrGRPCPermissionDenied)
 }
 
 func (s leaseService) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
