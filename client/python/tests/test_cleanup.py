@@ -9,7 +9,7 @@ import threading
 from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from http.client import HTTPConnection
 from itertools import count, product
 from types import FrameType
@@ -77,6 +77,7 @@ class Case:
     fault: str
     index: int  # of the first request that fails
     delivered: bool  # that request reaches the server, and only its response is lost
+    beginning: asyncio.Lock = field(default_factory=asyncio.Lock)
     ending: asyncio.Task[None] | None = None
 
     async def begin(self) -> None:
@@ -104,11 +105,12 @@ class Case:
         counts = self.path[1:].encode() in message
         first = counts and self.index == 0
         self.index -= counts
-        if first and self.delivered:
-            with suppress(TimeoutError):
-                await asyncio.wait_for(self._forward(message), 0.05)
         if first:
-            await self.begin()
+            async with self.beginning:
+                if self.delivered:
+                    with suppress(TimeoutError):
+                        await asyncio.wait_for(self._forward(message), 0.05)
+                await self.begin()
         failing = self.ending and not self.ending.done()
         if failing and self.fault.isdigit():
             reply.write(f"HTTP/1.1 {self.fault} \r\nConnection: close\r\nContent-Length: 0\r\n\r\n".encode())
@@ -168,9 +170,10 @@ async def run_case(case: Case, recipe: str, blocking: bool, gives_up: bool) -> N
             with suppress(coxswain.HoldLost):
                 await blocker.release()
             await using
-            if case.ending:
-                await case.ending
             case.index = -1
+            async with case.beginning:  # the call may have given up before the fault has begun
+                if case.ending:
+                    await case.ending
             async with asyncio.timeout(20):
                 while await ephemerals(case.admin, case.path):  # noqa: ASYNC110
                     await asyncio.sleep(0.05)

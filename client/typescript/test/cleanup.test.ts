@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer, request } from "node:http";
+import { type ClientRequest, createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
@@ -70,25 +70,32 @@ async function run(admin: Client, { recipe, fault, index, delivered, givesUp }: 
       assert.ok(response.ok || response.status === 404, await response.text());
     }
   };
-  const begin = async () => {
+  /** Starts the fault, and returns the nodes that it has made inaccessible. */
+  const begin = async (deliver?: () => ClientRequest) => {
+    if (deliver) {
+      const far = deliver();
+      await Promise.race([once(far, "response"), setTimeout(50)]);
+      far.destroy();
+    }
     const nodes = fault === "denial" ? (await subtree(admin, path)).map((node) => node.path) : [];
     await setAcls(nodes, ["world:anyone:a"]);
     failing = true;
-    ending = setTimeout(faultMs).then(() => {
-      failing = false;
-      return setAcls(nodes, []);
-    });
+    return nodes;
+  };
+  const end = async (nodes: string[]) => {
+    await setTimeout(faultMs);
+    failing = false;
+    await setAcls(nodes, []);
   };
   const proxy = createServer(async (near, reply) => {
     const body = await buffer(near).catch(() => Buffer.alloc(0));
     const forward = () => request(`http://${server}${near.url}`, { method: near.method, headers: near.headers, agent: false }).on("error", () => {}).end(body);
     const first = `${near.url} ${body}`.includes(path.slice(1)) && index-- === 0;
-    if (first && delivered) {
-      const far = forward();
-      await Promise.race([once(far, "response"), setTimeout(50)]);
-      far.destroy();
+    if (first) {
+      const beginning = begin(delivered ? forward : undefined);
+      ending = beginning.then(end); // set at once, because the call may give up before the fault has begun
+      await beginning;
     }
-    if (first) await begin();
     if (failing && typeof fault === "number") return void reply.writeHead(fault).end("no route");
     if ((failing && fault === "cut") || (first && delivered)) return void reply.destroy();
     const far = forward().on("response", (response) => response.pipe(reply.writeHead(response.statusCode!, response.headers)));
@@ -105,8 +112,8 @@ async function run(admin: Client, { recipe, fault, index, delivered, givesUp }: 
     // Only a denial may fail a patient call. Anything else is an outage.
     const allowed = ["", ...(givesUp ? ["WaitTimeoutError", "UnavailableError"] : []), ...(fault === "denial" ? ["NoAuthError", "HoldLostError"] : [])];
     assert.ok(allowed.includes(await using), await using);
-    await ending;
     index = -1;
+    await ending;
     const deadline = performance.now() + 20_000;
     while ((await ephemerals(admin, path)).length > 0) {
       assert.ok(performance.now() < deadline, "a node is left");
@@ -129,11 +136,12 @@ async function deleteWaiter(admin: Client, path: string, holder?: string): Promi
 for (const recipe of Object.keys(recipes)) {
   test(`failed requests leave no node: ${recipe}`, async () => {
     await using admin = new Client({ servers: server });
-    const all = (["cut", "denial", 403, 404, 503] as const).flatMap((fault) =>
-      [0, 1, 2].flatMap((index) => [false, true].map((delivered): Case => ({ recipe, fault, index, delivered, givesUp: flipCoin() }))),
-    );
-    const failures = await Promise.all(all.map((c) => run(admin, c).catch((error: unknown) => `${JSON.stringify(c)}: ${error}`)));
-    assert.deepEqual(failures.filter(Boolean), []);
+    // Concurrent cases use up each other's deadlines on a busy machine, so only a few run together.
+    for (const fault of ["cut", "denial", 403, 404, 503] as const) {
+      const all = [0, 1, 2].flatMap((index) => [false, true].map((delivered): Case => ({ recipe, fault, index, delivered, givesUp: flipCoin() })));
+      const failures = await Promise.all(all.map((c) => run(admin, c).catch((error: unknown) => `${JSON.stringify(c)}: ${error}`)));
+      assert.deepEqual(failures.filter(Boolean), []);
+    }
   });
 
   test(`a deleted waiter gets an error: ${recipe}`, async () => {
