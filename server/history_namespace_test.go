@@ -34,3 +34,29 @@ func TestDeletedNamespaceLeavesNoHistory(t *testing.T) {
 		}
 	})
 }
+
+func TestDeletingNamespaceKeepsHistorySinceItsLastChange(t *testing.T) {
+	root := access.NamespacePath("pay")
+	for name, test := range map[string]struct {
+		rootData string // deleted just before the namespace
+		want     error
+	}{
+		"empty root":     {"", nil},
+		"root with data": {"hunter2", client.ErrCompacted},
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			h, ctx := newHolder(t, false), t.Context()
+			h.ok(admin.NamespacesOf(h.root).Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay"}}))
+			_, err := h.root.Multi(ctx, client.CreateOp(root+"/secret", nil), client.DeleteOp(root+"/secret"),
+				client.SetOp(root, []byte(test.rootData)))
+			h.ok(err)
+			_, stat, err := h.root.Create(ctx, "/other", nil)
+			h.ok(err)
+			err = errors.Join(h.root.Delete(ctx, root), admin.NamespacesOf(h.root).Delete(ctx, "pay"))
+			h.ok(err)
+			if _, err := h.root.ListPage(ctx, "/", "", 100, client.AsOf(stat.Czxid)); !errors.Is(err, test.want) {
+				t.Errorf("got %v, want %v", err, test.want)
+			}
+		})
+	}
+}

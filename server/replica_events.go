@@ -23,7 +23,7 @@ func (r *replica) notifyWatchers(zxid znode.Zxid, changes []znode.Change) {
 	for i := range changes {
 		// Only a namespace's record protects its nodes, so their history must end with the record.
 		if name, ok := strings.CutPrefix(changes[i].Path, access.NamespaceRoot+"/"); ok && changes[i].New == nil {
-			r.st.history.Break(access.NamespacePath(name), zxid)
+			r.st.history.Conceal(access.NamespacePath(name))
 		}
 	}
 }

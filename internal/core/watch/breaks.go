@@ -34,6 +34,23 @@ func (r *Ring) Break(root string, first znode.Zxid) {
 	r.broken++
 }
 
+// Conceal makes the earlier contents of the subtree at root unreadable, after the latest transaction
+// has removed their protection. It breaks the history at the subtree's last change, so that a mirror
+// or listing that has passed that change continues. Conceal requires the exclusive state lock.
+func (r *Ring) Conceal(root string) {
+	first := r.floor
+	for p := r.end; p != r.first; p-- {
+		e := r.at(p - 1)
+		revealsNothing := e.path == root && e.new == nil && !e.old.HasSettings()
+		if nodepath.Within(e.path, root) && !revealsNothing {
+			first = e.zxid
+			break
+		}
+	}
+	r.keys.forgetBelow(root, r.newest)
+	r.Break(root, max(first, r.Start("/"))) // breaks must stay in order
+}
+
 // Start returns the zxid at which the history of the subtree at path begins after its latest break,
 // or 0 if it has had none.
 func (r *Ring) Start(path string) (first znode.Zxid) {
