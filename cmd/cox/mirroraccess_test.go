@@ -58,6 +58,49 @@ func TestAccessCopyKeepsDNSOfStandbyThatWasRaisedFirst(t *testing.T) {
 	})
 }
 
+func TestAccessMirrorResynchronizesPastDeletedNamespace(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx, first, second := t.Context(), startSecured(t, false), startSecured(t, false)
+		source, node := rootClient(t, first), access.NamespacePath("ci")+"/node"
+		namespaces := admin.NamespacesOf(source)
+		if err := namespaces.Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: "ci"}}); err != nil {
+			t.Fatal(err)
+		}
+		for _, path := range []string{"/a", "/b", "/c", "/d", node} { // the namespace is not in the first batch
+			if _, _, err := source.Create(ctx, path, make([]byte, 900_000)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, target, copier := mirroredPair(t, first, second)
+		catchUp := func() {
+			running, stop := context.WithTimeout(ctx, time.Minute)
+			defer stop()
+			m := &mirror.Mirror{Source: rootSide(t, first), Target: rootSide(t, second), Timeout: time.Minute, Access: copier}
+			m.Notify = func(e mirror.Event) {
+				switch e.Kind {
+				case "problem":
+					t.Error(e.Message)
+					stop()
+				case "following":
+					stop()
+				}
+			}
+			_ = m.Run(running) // it ends only by cancellation
+		}
+		catchUp()
+		if err := errors.Join(source.Delete(ctx, node), namespaces.Delete(ctx, "ci")); err != nil {
+			t.Fatal(err)
+		}
+		if _, exists, err := target.Exists(ctx, node); !exists {
+			t.Fatalf("the node was not mirrored: %v", err)
+		}
+		catchUp()
+		if _, exists, err := target.Exists(ctx, access.NamespaceRoot+"/ci"); exists || err != nil {
+			t.Errorf("the standby has the namespace: %t, %v", exists, err)
+		}
+	})
+}
+
 func startSecured(t *testing.T, holdLevel bool) *servertest.Cluster {
 	super := filepath.Join(t.TempDir(), "super")
 	if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
@@ -70,15 +113,17 @@ func startSecured(t *testing.T, holdLevel bool) *servertest.Cluster {
 
 // mirroredPair makes to a standby of from, and returns an administrator's client for each.
 func mirroredPair(t *testing.T, from, to *servertest.Cluster) (source, target *client.Client, _ accessMirror) {
-	root := func(cluster *servertest.Cluster) *client.Client {
-		return cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
-	}
-	side := func(cluster *servertest.Cluster) mirror.Side {
-		return mirror.Side{Path: "/", Dial: func(context.Context) (*client.Client, error) { return root(cluster), nil }}
-	}
-	m := &mirror.Mirror{Source: side(from), Target: side(to), Timeout: time.Minute, Notify: func(mirror.Event) {}}
+	m := &mirror.Mirror{Source: rootSide(t, from), Target: rootSide(t, to), Timeout: time.Minute, Notify: func(mirror.Event) {}}
 	if err := m.Reset(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	return root(from), root(to), accessMirror{&call{ctx: t.Context(), timeout: time.Minute}, m.Notify}
+	return rootClient(t, from), rootClient(t, to), accessMirror{&call{ctx: t.Context(), timeout: time.Minute}, m.Notify}
+}
+
+func rootClient(t *testing.T, cluster *servertest.Cluster) *client.Client {
+	return cluster.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("secret") })
+}
+
+func rootSide(t *testing.T, cluster *servertest.Cluster) mirror.Side {
+	return mirror.Side{Path: "/", Dial: func(context.Context) (*client.Client, error) { return rootClient(t, cluster), nil }}
 }

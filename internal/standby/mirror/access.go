@@ -189,11 +189,18 @@ func (l *link) accessRecord(ctx context.Context, c *client.Client) (*wire.Mirror
 }
 
 func (l *link) copyAccess() error {
-	if err := l.Access.Copy(l.source, l.target, l.Target.Path); err != nil {
+	switch err := l.Access.Copy(l.source, l.target, l.Target.Path); {
+	case errors.Is(err, client.ErrNotEmpty):
+		return namespaceInUseError{accessError(err)}
+	case err != nil:
 		return accessError(err)
 	}
 	return nil
 }
+
+// namespaceInUseError means that the target still has nodes in a namespace that the source has
+// deleted.
+type namespaceInUseError struct{ error }
 
 // accessError describes a failure to copy users. It does not wrap err, so that Run never mistakes
 // it for a permanent error and always retries.

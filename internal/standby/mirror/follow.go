@@ -67,7 +67,11 @@ func (l *link) follow(ctx context.Context, state wire.MirrorState) error {
 		if lacksSpace(err) && !b.To.Complete() {
 			err = &noCapacityError{err, b.From, b.To}
 		}
-		if err := cmp.Or(err, l.followAccess(ctx)); err != nil {
+		accessErr := l.followAccess(ctx)
+		if _, inUse := errors.AsType[namespaceInUseError](accessErr); inUse && !(b.Current && b.To.Complete()) {
+			accessErr = nil // a later batch empties the namespace
+		}
+		if err := cmp.Or(err, accessErr); err != nil {
 			return err
 		}
 		l.announceResync(&b.MirrorBatch)
