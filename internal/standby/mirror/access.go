@@ -67,6 +67,16 @@ func (s *switchOver) syncAccess(ctx context.Context) error {
 	return s.copyAccess()
 }
 
+// syncAccessBeforeNodes is like syncAccess, but leaves a namespace that still has nodes in the target
+// for a later copy to delete.
+func (s *switchOver) syncAccessBeforeNodes(ctx context.Context) error {
+	err := s.syncAccess(ctx)
+	if _, inUse := errors.AsType[namespaceInUseError](err); inUse {
+		return nil
+	}
+	return err
+}
+
 // checkRevocations fails with [ErrPendingRevocation] if the standby has revocations that the source
 // lacks, unless the switch-over is forced. It must follow syncAccess, which confirms the
 // revocations that the source has made too.

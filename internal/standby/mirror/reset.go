@@ -33,7 +33,7 @@ func (l *link) reset(ctx context.Context) error {
 	if err := l.start(ctx, wire.MirrorReset, 0); err != nil || !l.accessFirst {
 		return err
 	}
-	if err := s.syncAccess(ctx); err != nil {
+	if err := s.syncAccessBeforeNodes(ctx); err != nil {
 		return err
 	}
 	if err := s.back.readSource(ctx); err != nil {

@@ -21,7 +21,7 @@ func (s *switchOver) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.syncAccess(ctx); err != nil {
+	if err := s.syncAccessBeforeNodes(ctx); err != nil {
 		return err
 	}
 	if err := s.checkRevocations(ctx); err != nil {
