@@ -24,6 +24,9 @@ var holdFor = flag.Duration("upgrade.hold", 3*time.Second, "how long TestUpgrade
 // while servers restart, and the long one makes a long hold cheap.
 const busyPaceMS, quietPaceMS = 25, 1000
 
+// keysKeptFor is a little less than the time for which the manual promises to keep idempotency keys.
+const keysKeptFor = 9 * time.Minute
+
 // TestUpgradeHoldRollbackRaise takes a source and its standby through all of docs/upgrade.md. The
 // latest release's clients run throughout, and today's join them whenever all servers are upgraded.
 // No write, lock or job may be lost or repeated, and the standby must end equal to the source.
@@ -34,7 +37,7 @@ func TestUpgradeHoldRollbackRaise(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), *holdFor+10*time.Minute)
 	defer cancel()
 	r := &rehearsal{
-		t: t, ctx: ctx, resources: t.TempDir(), began: time.Now(),
+		t: t, ctx: ctx, resources: t.TempDir(), began: time.Now(), checkpoints: map[string]time.Time{},
 		source:  startAtLevel(ctx, t, releases.Latest, 3, floorLevel),
 		standby: startAtLevel(ctx, t, releases.Latest, 3, floorLevel),
 	}
@@ -73,8 +76,12 @@ func TestUpgradeHoldRollbackRaise(t *testing.T) {
 	if left, err := recipes.NewQueue(r.client, "/shared/queue").Len(ctx); left != 0 || err != nil {
 		t.Errorf("%d finished jobs are still in the queue (error: %v)", left, err)
 	}
-	for _, root := range r.checkpoints {
-		checkWritten(ctx, t, r.client, root)
+	for root, written := range r.checkpoints {
+		if time.Since(written) < keysKeptFor {
+			checkWritten(ctx, t, r.client, root)
+		} else {
+			checkReadyJob(ctx, t, r.client, root)
+		}
 	}
 	t.Logf("the standby equals the source, with %d nodes", awaitMirrored(ctx, t, r.cox, r.source, r.standby, "/"))
 	r.stopMirror()
@@ -89,8 +96,8 @@ type rehearsal struct {
 	ctx             context.Context
 	began           time.Time
 	source, standby *process.Cluster
-	client          *client.Client // of the source
-	checkpoints     []string       // the roots of writeEveryKind
+	client          *client.Client       // of the source
+	checkpoints     map[string]time.Time // when writeEveryKind began, by root
 
 	cox    string // the program that runs the mirror
 	mirror *exec.Cmd
@@ -214,7 +221,7 @@ func (r *rehearsal) awaitLevel(cluster *process.Cluster, want uint64) {
 // checkpoint writes data that must survive all later steps, and waits until the standby has it.
 func (r *rehearsal) checkpoint(name string) {
 	root := "/" + name
+	r.checkpoints[root] = time.Now()
 	writeEveryKind(r.ctx, r.t, r.client, root)
 	awaitMirrored(r.ctx, r.t, r.cox, r.source, r.standby, root)
-	r.checkpoints = append(r.checkpoints, root)
 }

@@ -155,6 +155,11 @@ func checkWritten(ctx context.Context, t *testing.T, c *client.Client, root stri
 	if check(t, err); string(node.Data) != "1" {
 		t.Errorf("%s/counter is %s after a retry, want 1", root, node.Data)
 	}
+	checkReadyJob(ctx, t, c, root)
+}
+
+func checkReadyJob(ctx context.Context, t *testing.T, c *client.Client, root string) {
+	t.Helper()
 	job, err := recipes.NewQueue(c, root+"/queue").TryTake(ctx)
 	if check(t, err); string(job.Data()) != "ready" {
 		t.Errorf("%s/queue delivered %q", root, job.Data())
