@@ -83,7 +83,7 @@ func TestLockIsUncertainAndTheProgramEnds(t *testing.T) {
 	p.next(t) // it was told
 	cluster.ReleaseSession(id)
 	status, _ := p.ended()
-	if text := p.stderr.String(); status != exitFailed || !strings.Contains(text, "cox: lost: /locks/a: the session can no longer be assumed") {
+	if text := p.stderr.String(); status != exitFailed || !strings.Contains(text, "cox: lost: /locks/a: the session may have expired") {
 		t.Errorf("exit status %d, %q", status, text)
 	}
 	inLine(t, c, "/locks/a", 0)
