@@ -125,7 +125,8 @@ func (r *recipeRun) gated(write func() error) (rejected bool, _ error) {
 	return true, nil
 }
 
-// permitsMax is the semaphore's limit. Nobody stores it, so at level 16 it goes with its last holder.
+// permitsMax is the semaphore's limit. The workload never calls SetPermits, so at level 16 the
+// semaphore's node is deleted when its last permit is released.
 const permitsMax = 2
 
 func (r *recipeRun) holdPermit(ctx context.Context, w *worker) error {
