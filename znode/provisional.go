@@ -92,7 +92,7 @@ func (n *Node) lingerAfter(old *Node, before, after tokenbucket.Bucket) {
 	if before.Rate != after.Rate {
 		return
 	}
-	fullMS := old.extra.touchMS + before.FillMS() + after.RefillMS(after.Taken-before.Taken)
+	fullMS := old.extra.touchMS + before.FillMS() + after.RefillMS(before.Taken)
 	n.extra.touchMS = max(n.extra.touchMS, fullMS-after.FillMS())
 }
 

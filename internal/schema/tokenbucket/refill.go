@@ -1,5 +1,7 @@
 package tokenbucket
 
+import "math"
+
 const (
 	// skewMS is subtracted from the elapsed time when a refill relies on timestamps alone, to allow
 	// for differences between wall clocks.
@@ -71,9 +73,12 @@ func (b Bucket) FullMS() int64 { return b.RefilledMS + int64(b.waitMS(b.Taken+b.
 // FillMS returns how long after its latest refill b is full.
 func (b Bucket) FillMS() int64 { return b.FullMS() - b.RefilledMS }
 
-// RefillMS returns how long n tokens take to refill. It is negative if n is.
+// RefillMS returns how long the tokens that were taken after the first n take to refill. It is
+// negative after a refund. Both ends are rounded instead of their difference, so that the times of
+// consecutive requests add up even if each is shorter than a millisecond.
 func (b Bucket) RefillMS(n int64) int64 {
-	return int64(min(max(float64(n)/b.Rate*1000, -foreverMS), foreverMS))
+	totalMS := func(tokens int64) float64 { return math.Floor(min(float64(tokens)/b.Rate*1000, math.MaxInt64)) }
+	return int64(min(max(totalMS(b.Taken)-totalMS(n), -foreverMS), foreverMS))
 }
 
 // waitMS returns how long it takes until the tokens before end are due.

@@ -258,25 +258,25 @@ func TestLoadedLimiterGoesBesideZooKeeperPort(t *testing.T) {
 	}
 }
 
-// At one token per second, the bucket is full once as many seconds have passed as tokens were taken.
+// One caller takes 100 seconds' worth of tokens, and another then takes them as they are refilled.
 func TestLimiterStaysUntilItsLargestBurstHasRefilled(t *testing.T) {
-	for _, burst := range []int64{1, 100} {
+	for _, c := range []struct{ rate, burst, later int64 }{{1, 1, 50}, {1, 100, 50}, {600, 1, 1200}, {2000, 1, 2000}} {
 		l := newLeader(t, state.LevelNewest)
-		take := func(second, tokens, burst int64) {
-			full := tokenbucket.Bucket{Rate: 1, Burst: burst, Level: float64(burst), DrawsMS: 1}
-			request := tokenbucket.WithLimit(tokenbucket.Reserve(tokenbucket.Call{Tokens: tokens}), 1, burst)
-			l.commit(znode.Txn{ClockMS: 1000 * second, TimeMS: 1000 * second},
+		take := func(ms, tokens, burst int64) {
+			full := tokenbucket.Bucket{Rate: float64(c.rate), Burst: burst, Level: float64(burst), DrawsMS: 1}
+			request := tokenbucket.WithLimit(tokenbucket.Reserve(tokenbucket.Call{Tokens: tokens, PatienceMS: 10}), full.Rate, burst)
+			l.commit(znode.Txn{ClockMS: ms, TimeMS: ms},
 				znode.Op{Kind: znode.OpCreate, Path: "/limiter", Data: full.Encode(), Flags: znode.CreateIfAbsent, Provisional: true},
 				znode.Op{Kind: znode.OpReserve, Path: "/limiter", Data: request})
 		}
-		const start, later, linger = 100, 50, 60
-		take(start, 100, 100)
-		for second := range int64(later) {
-			take(start+second+1, 1, burst)
+		const startMS, refillMS, lingerMS = 100_000, 100_000, 60_000
+		take(startMS, 100*c.rate, 100*c.rate)
+		for i := range c.later {
+			take(startMS+1000*(i+1)/c.rate, 1, c.burst)
 		}
-		const goneMS = 1000 * (start + 100 + later + linger)
+		goneMS := startMS + refillMS + 1000*c.later/c.rate + lingerMS
 		if n := l.st.Tree().Get("/limiter"); n.ExpiredIfChildless(goneMS) || !n.ExpiredIfChildless(goneMS+100) {
-			t.Errorf("burst %d: the limiter does not expire a minute after it has refilled", burst)
+			t.Errorf("%+v: the limiter does not expire a minute after it has refilled", c)
 		}
 	}
 }
