@@ -36,6 +36,7 @@ var scenarios = []struct {
 	{"queues", queues, since(13)},
 	{"job-keys", jobKeys, since(16)},
 	{"job-records", jobRecords, since(16)},
+	{"raises", raises, since(16)},
 	{"buckets", buckets, since(13)},
 	{"records", records, since(2)},
 	{"acls", acls, since(2)},
