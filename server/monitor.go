@@ -41,7 +41,6 @@ type monitor struct {
 	stalls   stallDetector
 	links    atomic.Pointer[linkFindings]
 	raise    atomic.Pointer[autoraise.Timer] // nil if the server started at the newest level
-	behindMS atomic.Int64                    // when this server last saw a standby whose source has a lower level
 	overview pollCache[health.Cluster]
 	watchers pollCache[clusterWatchers]
 

@@ -12,7 +12,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/server/internal/autoraise"
-	"github.com/coxswain-io/coxswain/wire"
 )
 
 const (
@@ -73,28 +72,8 @@ func (m *monitor) raiseReport() *health.Raise {
 	if timer == nil || m.replica.level() == state.LevelNewest {
 		return nil
 	}
-	// A standby gets its source's clients in a failover, so it must not reject what the source
-	// accepts. After the promotion, it needs the whole delay to observe those clients.
-	var standby, behind bool
-	m.replica.read(func(st *store) {
-		for _, record := range st.Mirrors() {
-			standby = standby || record.Phase == wire.MirrorStandby
-			if record.SourceLevel < uint64(state.LevelNewest) {
-				behind = behind || record.Phase == wire.MirrorStandby
-				timer.Restart(time.UnixMilli(record.PromotedMS))
-			}
-		}
-	})
-	if behind {
-		m.behindMS.Store(time.Now().UnixMilli())
-	} else if !standby { // the promoted record may already be forgotten
-		timer.Restart(time.UnixMilli(m.behindMS.Load()))
-	}
-	r := timer.Report(uint64(m.me), time.Now())
-	if behind && r.State == health.RaisePending {
-		return &health.Raise{To: r.To, State: health.RaiseWaiting, Reason: "this cluster is a standby, and its source has a lower level"}
-	}
-	return r
+	m.replica.read(func(st *store) { timer.NoteMirrors(st.Mirrors(), time.Now()) })
+	return timer.Report(uint64(m.me), time.Now())
 }
 
 // recordRaiseConditions passes the latest obsolete use to timer, and saves it. logged holds the time

@@ -4,6 +4,8 @@
 //	an operator has held the level                 held
 //	its record is unreadable                       waiting
 //	it applied obsolete use within the delay       waiting
+//	it is a standby of a source at a lower level   waiting
+//	such a standby was promoted within the delay   pending, with the time left
 //	it was upgraded within the delay               pending, with the time left
 //	otherwise                                      pending, and due
 //

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/base/wholefile"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 // FileName is the name of the record in a data directory.
@@ -40,12 +41,14 @@ type Timer struct {
 
 	mu sync.Mutex
 	record
+	behind map[string]time.Time // by root, when a standby was last seen with a source below To
+	waits  bool                 // there is such a standby now
 }
 
 // Open returns the timer for the raise to level to. starts is how often a server has been started in
 // dir, including this time.
 func Open(dir string, to, starts uint64, delay time.Duration, now time.Time) *Timer {
-	t := &Timer{file: filepath.Join(dir, FileName), delay: delay}
+	t := &Timer{file: filepath.Join(dir, FileName), delay: delay, behind: map[string]time.Time{}}
 	text, err := os.ReadFile(t.file)
 	if err == nil {
 		err = json.Unmarshal(text, &t.saved)
@@ -71,10 +74,34 @@ func (t *Timer) Hold() {
 	t.Held = true
 }
 
-// Restart makes the delay begin no earlier than at.
-func (t *Timer) Restart(at time.Time) {
+// NoteMirrors records the cluster's current mirrors. A standby gets its source's clients in a
+// failover, so it must not reject what the source accepts. After the promotion, it needs the whole
+// delay to observe those clients.
+func (t *Timer) NoteMirrors(mirrors []wire.MirrorState, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.waits = false
+	standbys := map[string]bool{}
+	for _, m := range mirrors {
+		standbys[m.Path] = m.Phase == wire.MirrorStandby
+		switch {
+		case m.SourceLevel >= t.To:
+		case standbys[m.Path]:
+			t.behind[m.Path], t.waits = now, true
+		default:
+			t.restart(time.UnixMilli(m.PromotedMS))
+		}
+	}
+	for root, seen := range t.behind {
+		if !standbys[root] { // its record may have been forgotten right after the promotion
+			t.restart(seen)
+			delete(t.behind, root)
+		}
+	}
+}
+
+// restart makes the delay begin no earlier than at. The caller holds t.mu.
+func (t *Timer) restart(at time.Time) {
 	if at.After(t.Upgraded) {
 		t.Upgraded = at
 	}
@@ -128,6 +155,8 @@ func (t *Timer) Report(server uint64, now time.Time) *health.Raise {
 	case unused < t.delay:
 		r.Reason = fmt.Sprintf("%s %s ago, which that level rejects; upgrade that program, whose node is named in the server log",
 			t.Obsolete, health.Lasted(unused))
+	case t.waits:
+		r.Reason = "this cluster is a standby, and its source has a lower level"
 	default:
 		left := max(0, t.Upgraded.Add(t.delay).Sub(now))
 		r.State, r.InSeconds = health.RaisePending, int64((left+time.Second-1)/time.Second)

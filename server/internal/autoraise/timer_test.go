@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 const day = 24 * time.Hour
@@ -73,6 +74,21 @@ func TestHoldEndsWithItsLevel(t *testing.T) {
 	save(t, timer)
 	later := epoch.Add(100 * day)
 	if r := Open(dir, 17, 2, day, later).Report(1, later); r.State != health.RaisePending || r.InSeconds != 86400 {
+		t.Errorf("got %+v, want a raise in a day", r)
+	}
+}
+
+func TestTimerRestartsForEachForgottenStandby(t *testing.T) {
+	timer := Open(t.TempDir(), 16, 1, day, epoch)
+	current := wire.MirrorState{Path: "/a", Phase: wire.MirrorStandby, SourceLevel: 16}
+	behind := wire.MirrorState{Path: "/b", Phase: wire.MirrorStandby, SourceLevel: 15}
+	now := epoch.Add(10 * day)
+	timer.NoteMirrors([]wire.MirrorState{current, behind}, now)
+	if r := timer.Report(1, now); r.State != health.RaiseWaiting {
+		t.Errorf("got %+v, want to wait for the source of /b", r)
+	}
+	timer.NoteMirrors([]wire.MirrorState{current}, now)
+	if r := timer.Report(1, now); r.State != health.RaisePending || r.InSeconds != 86400 {
 		t.Errorf("got %+v, want a raise in a day", r)
 	}
 }
