@@ -151,13 +151,7 @@ func (p *importPlan) raiseCounters() error {
 			continue
 		}
 		for _, step := range batch {
-			err := batchErr
-			switch {
-			case errors.Is(err, client.ErrNoAuth), errors.Is(err, client.ErrNoNode):
-				err = p.raise(step) // the cause may be another node
-			case errors.Is(err, client.ErrUnimplemented) && step.essential:
-				err = p.raiseByRewriting(step)
-			}
+			err := p.retryRaise(step, batchErr)
 			// The counters of a file in format 1 are guesses.
 			optional := !step.essential || p.file.Version == 1
 			switch {
@@ -174,6 +168,18 @@ func (p *importPlan) raiseCounters() error {
 	p.noteLowCounters(denied, "with permission to create their children")
 	p.noteLowCounters(unsupported, "at feature level 16")
 	return nil
+}
+
+// retryRaise raises one counter of a batch that failed with batchErr, which it returns if no retry
+// can succeed.
+func (p *importPlan) retryRaise(step importStep, batchErr error) error {
+	switch {
+	case errors.Is(batchErr, client.ErrNoAuth), errors.Is(batchErr, client.ErrNoNode):
+		return p.raise(step) // the cause may be another node
+	case errors.Is(batchErr, client.ErrUnimplemented) && step.essential:
+		return p.raiseByRewriting(step)
+	}
+	return batchErr
 }
 
 // noteLowCounters reports the nodes whose counters were not raised, and takes them out of p.raised.
