@@ -1,8 +1,6 @@
 package gateway
 
 import (
-	"strings"
-
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
@@ -22,9 +20,11 @@ type grantedJSON struct {
 func (r *request) grantTimes(found []recipes.Explanation) map[string]grantedJSON {
 	type holder struct {
 		recipes.Claim
-		lock string
+		parent string // absolute
 	}
-	times, queued := map[string]grantedJSON{}, map[string][]holder{} // the latter by absolute parent
+	times, queued := map[string]grantedJSON{}, map[string][]holder{} // the latter by absolute lock path
+	// An etcd lock's path is a prefix of its contenders' names, so look up each length that occurs.
+	lengths := map[int]bool{}
 	oldest := ^client.Zxid(0)
 	for _, e := range found {
 		for _, c := range e.Holders() {
@@ -39,8 +39,9 @@ func (r *request) grantTimes(found []recipes.Explanation) map[string]grantedJSON
 				lock, mayHaveWaited = nodepath.Parent(c.Path), isContender
 			}
 			if mayHaveWaited {
-				parent := r.absolute(nodepath.Parent(c.Path))
-				queued[parent] = append(queued[parent], holder{c, r.absolute(lock)})
+				lock = r.absolute(lock)
+				queued[lock] = append(queued[lock], holder{c, r.absolute(nodepath.Parent(c.Path))})
+				lengths[len(lock)] = true
 				oldest = min(oldest, c.Stat.Czxid)
 			}
 		}
@@ -50,8 +51,14 @@ func (r *request) grantTimes(found []recipes.Explanation) map[string]grantedJSON
 	}
 	seen := map[string]client.Zxid{} // each holder's latest handover
 	since, sinceMS := r.shared.peer().Departures(oldest-1, func(d inprocess.Departure) {
-		for _, h := range queued[nodepath.Parent(d.Path)] {
-			if strings.HasPrefix(d.Path, h.lock) && blocked(d, h.Claim) {
+		for n := range lengths {
+			if n > len(d.Path) {
+				continue
+			}
+			for _, h := range queued[d.Path[:n]] {
+				if h.parent != nodepath.Parent(d.Path) || !blocked(d, h.Claim) {
+					continue
+				}
 				t := grantedJSON{h.Stat.CtimeMS, max(d.SeenMS, h.Stat.CtimeMS)}
 				if d.Prompt {
 					t.EarliestMS = t.LatestMS
