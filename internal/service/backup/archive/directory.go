@@ -80,14 +80,16 @@ func CheckDirectory(dir string) error {
 }
 
 // newest returns the newest backup of this cluster, or nil. It ignores backups dated more than one
-// interval in the future, which were made before a clock was set back. It also ignores those that
-// it cannot read, because they may be another cluster's.
+// interval in the future, which were made before a clock was set back.
 func (a *Archive) newest(found []entry) *entry {
 	for i := range found {
 		if time.Until(found[i].made) > a.config.Every {
 			continue
 		}
-		if header, err := a.header(found[i].name); err == nil && a.ofThisCluster(header) {
+		header, err := a.header(found[i].name)
+		// Also count a backup that this server may not read, because another server of the cluster
+		// may run as a different user.
+		if errors.Is(err, fs.ErrPermission) || err == nil && a.ofThisCluster(header) {
 			return &found[i]
 		}
 	}
