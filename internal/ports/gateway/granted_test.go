@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"testing"
 	"time"
 
@@ -60,6 +61,41 @@ func TestExplainReportsWhenHoldersWereGranted(t *testing.T) {
 		s.expect(t, 201, "PUT /v1/nodes/later", "")
 		if earliest, latest := granted(3); earliest != 0 || latest < 70*time.Second {
 			t.Errorf("without history: granted between %v and %v, want a range that includes 70s", earliest, latest)
+		}
+	})
+}
+
+// The keys of all etcd locks are siblings, and one lock's name can begin with another's.
+func TestExplainKeepsGrantTimesOfEtcdLocksApart(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.HistoryAge = 10 * time.Minute })
+		s, c, start := serve(t, cluster, 0), cluster.Client(t), time.Now()
+		locks := []string{"a", "ab", "longer"}
+		key := func(lock string, lease int64) string { return fmt.Sprintf("/etcd/keys/%s.~%x", lock, lease) }
+		for _, lease := range []int64{1, 2} {
+			ops := []client.Op{client.CreateOp(fmt.Sprintf("/etcd/leases/%016x", lease), nil, client.TTL(time.Hour), client.Parents())}
+			for _, lock := range locks {
+				ops = append(ops, client.WithLease(client.CreateOp(key(lock, lease), nil, client.Parents()), lease))
+			}
+			if _, err := c.Multi(t.Context(), ops...); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, lock := range locks {
+			time.Sleep(10 * time.Second) // in virtual time
+			if err := c.Delete(t.Context(), key(lock, 1)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var response struct{ Granted map[string]map[string]int64 }
+		if err := json.Unmarshal([]byte(s.expect(t, 200, "GET /v1/explain/etcd/keys?recursive&granted", "").body), &response); err != nil {
+			t.Fatal(err)
+		}
+		for i, lock := range locks {
+			got := time.UnixMilli(response.Granted[key(lock, 2)]["earliest_ms"]).Sub(start).Round(time.Second)
+			if want := time.Duration(i+1) * 10 * time.Second; got != want {
+				t.Errorf("lock %s: granted at %v, want %v", lock, got, want)
+			}
 		}
 	})
 }
