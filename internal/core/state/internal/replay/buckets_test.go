@@ -64,6 +64,7 @@ func buckets(r *run) {
 	}
 	if r.level >= feature.Provisional {
 		provisionalBuckets(r, nowMS)
+		fastBucket(r)
 	}
 }
 
@@ -86,5 +87,20 @@ func provisionalBuckets(r *run, nowMS int64) {
 		if r.oneIn(10) {
 			r.restart()
 		}
+	}
+}
+
+// fastBucket empties a large bucket, and then reserves single tokens with a small burst. Their refill
+// time is not a whole number of milliseconds.
+func fastBucket(r *run) {
+	const path, rate, burst = "/limiters/fast", 600, 60_000
+	take := func(tokens int64) znode.Op {
+		request := tokenbucket.Reserve(tokenbucket.Call{Tokens: tokens, PatienceMS: 5000})
+		return znode.Op{Kind: znode.OpReserve, Path: path, Data: tokenbucket.WithLimit(request, rate, tokens)}
+	}
+	full := tokenbucket.Bucket{Rate: rate, Burst: burst, Level: burst, DrawsMS: 1}
+	r.guest.do(znode.Op{Kind: znode.OpCreate, Path: path, Data: full.Encode(), Provisional: true}, take(burst))
+	for range 10 {
+		r.guest.do(take(1), check(path))
 	}
 }
