@@ -3,11 +3,11 @@ package gateway
 import (
 	"context"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/network/clientcerts"
@@ -40,7 +40,7 @@ type Gateway struct {
 	limits      *limits
 	mux         *http.ServeMux
 	origins     *http.CrossOriginProtection
-	description json.RawMessage // the OpenAPI document
+	description func() []byte // returns the OpenAPI document
 
 	closing context.Context // canceled to end streams and waits
 	close   context.CancelFunc
@@ -59,9 +59,9 @@ func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
 	g.checks.init(g.closing, &g.clients, prober)
 	g.clients.resume = g.checks.resume
 	all := routes()
-	// Encode the OpenAPI document once. Encoding it per request would use unaccounted memory,
-	// because public routes are not charged to the memory budget.
-	g.description = encodeJSON(describe(all))
+	// Building the OpenAPI document allocates about 4 MB, and most servers are never asked for it.
+	// Build it at most once, because public routes are not charged to the memory budget.
+	g.description = sync.OnceValue(func() []byte { return encodeJSON(describe(all)) })
 	for _, r := range all {
 		answer := func(w http.ResponseWriter, hr *http.Request) { g.answer(w, hr, r) }
 		g.mux.HandleFunc(r.method+" "+r.path, answer)

@@ -16,7 +16,7 @@ var openapiRoutes = []route{{
 	returns: []response{{http.StatusOK, mediaJSON, json.RawMessage{}}},
 }}
 
-func getOpenAPI(r *request) error { return r.send(http.StatusOK, mediaJSON, r.gateway.description) }
+func getOpenAPI(r *request) error { return r.send(http.StatusOK, mediaJSON, r.gateway.description()) }
 
 // wildcard matches a wildcard in a route's path, such as {name} or {path...}.
 var wildcard = regexp.MustCompile(`\{(\w+)(?:\.\.\.)?\}`)
