@@ -151,7 +151,7 @@ func (t *Tree) waivesPermission(txn *Txn, op *Op) bool {
 func checkNamespace(c *access.Caller, op *Op) *Error {
 	for _, path := range [...]string{op.Path, op.To} {
 		switch {
-		case !c.Excluded(path):
+		case path == "" || !c.Excluded(path):
 		case c.InNamespace(path):
 			return &Error{Code: CodeNoAuth, Path: path, Detail: "this needs a role in the namespace"}
 		default:

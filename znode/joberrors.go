@@ -26,7 +26,7 @@ func newErrorRecords() errorRecords { return errorRecords{paths: sorted.New(cmp.
 
 // isLeafIn reports whether n is a childless TTL node whose parent has the given name. n may be nil.
 func (n *Node) isLeafIn(name string) bool {
-	return n != nil && n.Kind() == TTL && n.children() == 0 && nodepath.Name(nodepath.Parent(n.at.path)) == name
+	return n.isTTL() && n.children() == 0 && nodepath.Name(nodepath.Parent(n.at.path)) == name
 }
 
 // isErrorRecord reports whether n, which may be nil, is QUEUE/.errors/NAME for an item's name.

@@ -146,6 +146,9 @@ func (n *Node) Newest() *Node { return n.at.node }
 // Kind returns the kind of the node.
 func (n *Node) Kind() Kind { return n.rare().kind }
 
+// isTTL reports whether n, which may be nil, is a TTL node.
+func (n *Node) isTTL() bool { return n != nil && n.Kind() == TTL }
+
 // Stat returns the node's Stat. It reports a container that stays because of its data or ACL as
 // persistent, so that a client that copies the node does not make it temporary.
 func (n *Node) Stat() Stat {

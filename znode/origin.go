@@ -27,7 +27,9 @@ func (n *Node) setOrigin(o Origin) {
 	n.setExtra(x)
 }
 
-func (n *Node) hasOrigin() bool { return n.Origin() != Origin{} }
+func (n *Node) hasOrigin() bool {
+	return n != nil && n.rare().seldom != nil && n.extra.seldom.origin != Origin{}
+}
 
 // countOrigins updates t.withOrigin when version old of a node is replaced by next. Either may be nil.
 func (t *Tree) countOrigins(old, next *Node) {

@@ -112,6 +112,8 @@ func fault(path string, open bool) string {
 	for i := 1; i < len(path); {
 		c := path[i]
 		switch {
+		case c > '/' && c < 0x7f: // first, because it includes all letters and digits
+			i++
 		case c == '/':
 			if f := nameFault(path[name:i]); f != "" {
 				return f

@@ -51,8 +51,10 @@ func (t *Tree) put(s step) {
 	}
 	t.countOrigins(s.old, s.new)
 	t.ready.move(s.old, s.new)
-	t.errorRecords.move(s.old, s.new)
-	t.keyMarkers.move(s.old, s.new)
+	if s.old.isTTL() || s.new.isTTL() {
+		t.errorRecords.move(s.old, s.new)
+		t.keyMarkers.move(s.old, s.new)
+	}
 	t.followQueues(s)
 	t.aclBytes += t.acls.move(s.old, s.new)
 	nodes, bytes := int64(0), int64(0)

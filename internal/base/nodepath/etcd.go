@@ -60,9 +60,11 @@ func AppendEtcdKey(key []byte, name string) ([]byte, bool) {
 	}
 	for i := 0; i < len(name); i++ {
 		switch c := name[i]; {
+		case c > '/' && c < high: // first, because it includes all letters and digits
+			key = append(key, c)
 		case strings.HasPrefix(name[i:], slash):
 			key, i = append(key, '/'), i+1
-		case c > low && c < high && c != '/':
+		case c > low && c < '/':
 			key = append(key, c)
 		case i+2 < len(name):
 			upper, lower := strings.IndexByte(hexDigits, name[i+1]), strings.IndexByte(hexDigits, name[i+2])

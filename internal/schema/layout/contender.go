@@ -55,11 +55,15 @@ type Contender struct {
 
 // SplitSequence splits a node name before its sequence number, which is empty if there is none.
 func SplitSequence(name string) (prefix, sequence string) {
-	prefix = strings.TrimRight(name, "0123456789")
-	if len(name)-len(prefix) < SequenceDigits {
+	// Every create and delete calls this, and strings.TrimRight would build a set each time.
+	end := len(name)
+	for end > 0 && '0' <= name[end-1] && name[end-1] <= '9' {
+		end--
+	}
+	if len(name)-end < SequenceDigits {
 		return name, ""
 	}
-	return prefix, name[len(prefix):]
+	return name[:end], name[end:]
 }
 
 // NextSequence returns the sequence number of a node's next child, which is the number of children
