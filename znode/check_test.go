@@ -64,6 +64,10 @@ func compareTrees(t *testing.T, a, b *Tree) {
 			t.Fatalf("contenders: %v, want %v", got, want)
 		}
 	}
+	if !slices.Equal(a.errorRecords.paths.Items(), b.errorRecords.paths.Items()) || a.errorRecords.bytes != b.errorRecords.bytes ||
+		!slices.Equal(a.keyMarkers.set.Items(), b.keyMarkers.set.Items()) || a.withOrigin != b.withOrigin {
+		t.Fatal("the error records, key markers or origin counts differ")
+	}
 	if len(a.owners) != len(b.owners) {
 		t.Fatalf("%d and %d owners", len(a.owners), len(b.owners))
 	}

@@ -27,6 +27,7 @@ func TestErrorRecordsGiveWayInAFullCluster(t *testing.T) {
 		if left := tree.errorRecords.paths.Len(); left != wantLeft || (err == nil) != (level == 16) {
 			t.Errorf("level %d: %d records are left, want %d: %v", level, left, wantLeft, err)
 		}
+		checkTree(t, tree)
 	}
 }
 
@@ -39,6 +40,7 @@ func TestCancelDeletesAKeyAfterARestart(t *testing.T) {
 	if _, _, err := tree.Apply(Txn{Zxid: 2}, []Op{cancel, {Kind: OpCheck, Path: "/absent"}}, nil, nil); err == nil {
 		t.Fatal("the transaction did not fail")
 	}
+	checkTree(t, tree)
 	mustApply(t, tree, Txn{Zxid: 3}, cancel)
 	if left := tree.Get("/q/" + JobKeysName).children(); left != 0 {
 		t.Errorf("%d keys are left", left)

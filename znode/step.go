@@ -51,7 +51,7 @@ func (t *Tree) put(s step) {
 	}
 	t.countOrigins(s.old, s.new)
 	t.ready.move(s.old, s.new)
-	if s.old.isTTL() || s.new.isTTL() {
+	if s.old.isTTL() || s.new.isTTL() { // both indexes contain only TTL nodes
 		t.errorRecords.move(s.old, s.new)
 		t.keyMarkers.move(s.old, s.new)
 	}

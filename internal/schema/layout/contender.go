@@ -55,7 +55,7 @@ type Contender struct {
 
 // SplitSequence splits a node name before its sequence number, which is empty if there is none.
 func SplitSequence(name string) (prefix, sequence string) {
-	// Every create and delete calls this, and strings.TrimRight would build a set each time.
+	// Most creates and deletes call this, and strings.TrimRight would build a set each time.
 	end := len(name)
 	for end > 0 && '0' <= name[end-1] && name[end-1] <= '9' {
 		end--

@@ -2,6 +2,17 @@ package layout
 
 import "testing"
 
+func TestSplitSequence(t *testing.T) {
+	for _, want := range []struct{ prefix, sequence string }{
+		{"", ""}, {"a-123456789", ""}, {"0123456789a", ""}, {"", "0123456789"},
+		{"a:", "0123456789"}, {"a/", "9876543210"}, {"é", "01234567890"},
+	} {
+		if prefix, sequence := SplitSequence(want.prefix + want.sequence); prefix != want.prefix || sequence != want.sequence {
+			t.Errorf("got %q and %q, want %q", prefix, sequence, want)
+		}
+	}
+}
+
 func TestParseContender(t *testing.T) {
 	for prefix, want := range map[string]Contender{
 		"lock-": {}, "read-": {Shared: true},
