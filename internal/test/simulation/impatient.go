@@ -22,8 +22,9 @@ const (
 	// before an upload over a narrow link is complete.
 	patienceMin, patienceMax = 250 * time.Millisecond, 1500 * time.Millisecond
 
-	// unhinderedWithin bounds a large write between voters whose links are not limited.
-	unhinderedWithin = time.Second
+	// unhinderedWithin bounds a large write between voters whose links are not limited, and whose
+	// disks sync within unhinderedSync. Slower disks can use up that time alone.
+	unhinderedWithin, unhinderedSync = time.Second, 5 * time.Millisecond
 )
 
 // impatientWriter makes large writes beside a server with a narrow link, without faults.
@@ -49,11 +50,14 @@ func (s *servers) abandonLargeWrites() {
 	s.clients.SetDelay(0) // a server learns at once that a caller has left
 	defer s.clients.SetDelay(wireDelay)
 
+	usualSync := s.syncTime
+	s.syncTime = min(usualSync, unhinderedSync)
 	w.besideUpload(observer, func() {
 		began := time.Now()
 		if !w.set(w.anyBut(observer), w.value("voter")) || time.Since(began) > unhinderedWithin {
 			s.fail("A3: a voter's large write takes %v beside an observer's", time.Since(began))
 		}
+		s.syncTime = usualSync
 		w.giveUp(observer)
 	})
 	for _, narrow := range []*node{w.anyBut(observer), s.anyNode()} {
