@@ -15,7 +15,7 @@ var modelBugs = []Bug{
 		Name:   "promotion-repeats-fences",
 		Breaks: "a promoted standby's fences exceed its source's: it continues after the last one that the mirror saw",
 		Edits:  []overlay.Replacement{edit("internal/core/state/promotion.go", "s.zxidAfterBreak(last, s.header.TimeMS)", "min(last, m.Fence)+1")},
-		Suite:  simulatedStandby(`M4: `),
+		Suite:  simulatedStandby(`M4: `).from("15"), // seed 5 fails too, but breaks M8
 	},
 	{
 		Name:   "promotion-inflates-attempts",
@@ -68,7 +68,7 @@ var modelBugs = []Bug{
 	{
 		Name:   "etcd-lease-unpadded",
 		Breaks: "an etcd lease lasts for its TTL: it is dated by the cluster clock, which lags by up to a step",
-		Edits:  []overlay.Replacement{edit("internal/core/state/etcd.go", "txn.Zxid = view.Revision + 1", "txn.Zxid, txn.ClockMS = view.Revision+1, view.ClockMS")},
+		Edits:  []overlay.Replacement{edit("internal/core/state/etcd.go", "txn.Zxid = view.Revision + 1", "txn.Zxid, txn.ClockMS = view.Revision+1, int64(s.sessions.Clock())")},
 		Suite:  simulated(`S5: /etcd/leases`),
 	},
 }

@@ -43,6 +43,6 @@ var pipelineBugs = []Bug{
 		Name:   "pipeline-below-level",
 		Breaks: "entries overlap only where the state enforces their order: the feature level is ignored",
 		Edits:  []overlay.Replacement{edit("server/raftlog.go", "if !serves() {", "if false {")},
-		Suite:  Suite{Package: "./server", Run: "^TestPipeliningNeedsItsLevel$", Words: `window of`},
+		Suite:  Suite{Package: "./server", Run: "^TestPipeliningNeedsItsLevel$", Words: `the window is 8, want 0`},
 	},
 }

@@ -1,13 +1,15 @@
 package planted
 
-import "github.com/coxswain-io/coxswain/internal/test/overlay"
+import (
+	"slices"
+
+	"github.com/coxswain-io/coxswain/internal/test/overlay"
+)
 
 // simulatedLog is the simulation of the log alone.
-func simulatedLog(words string) Suite { return simulatedLogFrom("1", words) }
-
-func simulatedLogFrom(seed, words string) Suite {
+func simulatedLog(words string) Suite {
 	return Suite{Package: "./internal/test/simulation", Run: "^TestLog$", Deterministic: true,
-		Args: []string{"-simulation.failfast", "-simulation.runs", "2000", "-simulation.seed", seed}, Words: words}
+		Args: []string{"-simulation.failfast", "-simulation.runs", "2000", "-simulation.seed", "1"}, Words: words}
 }
 
 func simulatedHalfFailure(words string) Suite {
@@ -86,7 +88,7 @@ var raftBugs = []Bug{
 		Name:   "compacted-under-follower",
 		Breaks: "a follower catches up: the leader compacts the entries that follow its snapshot",
 		Edits:  inLog("snapshotwriter.go", "option.CompactionOverhead); index > 0 {", "option.CompactionOverhead); index < 1 && index > 0 {"),
-		Suite:  simulatedLogFrom("6", `L4: `), // the first narrow catch-up; seed 4 fails too, but breaks L3
+		Suite:  simulatedLog(`L4: `).from("6"), // the first narrow catch-up; seed 4 fails too, but breaks L3
 	},
 	{
 		Name:   "snapshot-sent-twice",
@@ -121,8 +123,9 @@ var raftBugs = []Bug{
 	{
 		Name:   "slow-member-stops-writes",
 		Breaks: "a member outside the quorum cannot stop it: its backlog makes the leader stop proposing",
-		Edits: append(inLog("transport/peer.go", "			m.Hint = 0\n", "			continue\n"),
-			inLog("log.go", "l.durable.Backlog() > l.cfg.QueueBytes/backlogShare", "false")...),
+		Edits: slices.Concat(inLog("transport/messagelink.go", "if m.Type == raftpb.RateLimit {", "if false {"),
+			inLog("transport/peer.go", "			m.Hint = 0\n", "			continue\n"),
+			inLog("log.go", "l.durable.Backlog() > l.cfg.QueueBytes/backlogShare", "false")),
 		Suite: simulatedLog(`L3: writes paused`),
 	},
 	{

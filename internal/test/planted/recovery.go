@@ -26,7 +26,7 @@ var recoveryBugs = []Bug{
 	{
 		Name:   "drill-promote-without-draining",
 		Breaks: "a promotion fetches the writes of a source that responds: it leaves them behind",
-		Edits:  []overlay.Replacement{edit("internal/standby/mirror/guards.go", "can = true", "can = false")},
+		Edits:  []overlay.Replacement{edit("internal/standby/mirror/guards.go", "err := s.awaitMirror(ctx)\n\t\t\tcan = err == nil", "var err error")},
 		Suite:  drilled(`D1: . is writable without`),
 	},
 	{

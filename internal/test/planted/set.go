@@ -17,6 +17,12 @@ func simulated(words string) Suite {
 		Args: []string{"-simulation.failfast", "-simulation.runs", "400", "-simulation.operations", "400", "-simulation.seed", "1"}, Words: words}
 }
 
+// from starts a simulated suite at another seed. Of repeated flags, the last one counts.
+func (s Suite) from(seed string) Suite {
+	s.Args = append(s.Args, "-simulation.seed", seed)
+	return s
+}
+
 // Bugs is the set.
 var Bugs = slices.Concat(coreBugs, raftBugs, offerBugs, modelBugs, pipelineBugs, deliveryBugs, programBugs, protocolBugs, identityBugs, accountBugs, contextBugs, recoveryBugs, largeWriteBugs)
 
