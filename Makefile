@@ -9,7 +9,7 @@ SLOW = $(addprefix ./,cmd/cox recipes internal/consensus server/servertest clien
 ALL = $(patsubst $(shell $(GO) list -m)%,.%,$(shell $(GO) list -e -find ./...))
 IN_PROCESS = $(SLOW) $(filter-out $(SLOW) $(E2E) $(RENEWAL),$(ALL))
 # Linking a test that contains the server takes seconds, so make test leaves out what is not shipped.
-TOOLS = $(filter-out ./internal/test/binaries,$(filter ./bench% ./examples/% ./internal/test/%,$(IN_PROCESS)))
+TOOLS = $(filter-out ./internal/test/support/binaries,$(filter ./bench% ./examples/% ./internal/test/%,$(IN_PROCESS)))
 # Binaries and tests share these flags, so that each package is compiled once. Linking without
 # symbols saves seconds for each server that a test builds, and makes debug information useless.
 SHARED_FLAGS = -trimpath -ldflags=-s -gcflags=all=-dwarf=false

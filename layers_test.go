@@ -51,7 +51,7 @@ var forbidden = []struct{ from, to, why string }{
 	{"internal/consensus", "wire znode session internal/core", "the log treats commands as opaque bytes"},
 	{"cmd/cox cmd/coxswain client recipes", "internal/test", "test machinery is not shipped"},
 	{
-		"internal/test/etcdmodel internal/test/history internal/test/raftcheck",
+		"internal/test/checker/etcdmodel internal/test/checker/history internal/test/checker/raftcheck",
 		"server internal/consensus internal/core/state internal/core/watch", "the checker shares no code with the server that it checks",
 	},
 }
@@ -142,8 +142,8 @@ var (
 
 // onlyIn names the directories of the packages that may import a module that must not spread.
 var onlyIn = map[string][]string{
-	"github.com/lni/dragonboat": {"internal/consensus", "internal/test/raftcheck"},
-	"github.com/lni/vfs":        {"internal/consensus", "internal/test/nosync", "internal/test/simdisk"},
+	"github.com/lni/dragonboat": {"internal/consensus", "internal/test/checker/raftcheck"},
+	"github.com/lni/vfs":        {"internal/consensus", "internal/test/support/nosync", "internal/test/support/simdisk"},
 	"github.com/jcmturner":      {"internal/ports/zookeeper/sasl/kerberos"},
 	"github.com/miekg/dns":      {"internal/ports/nameserver"},
 	"github.com/peterh/liner":   {"cmd/cox"},

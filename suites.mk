@@ -64,7 +64,7 @@ suite.kills = ./internal/test/process -run TestKillLeader -timeout 30m -args -ki
 ## check WATCHES=100000 watches while leaders are killed and connections cut
 suite.watches = ./internal/test/process -run 'TestWatch|TestGap' -timeout 30m -args -watches.count $(WATCHES)
 ## run SCHEDULES=1000 random fault schedules
-suite.schedules = ./internal/test/workload -run 'TestSchedules$$' -timeout 60m -args -schedules $(SCHEDULES)
+suite.schedules = ./internal/test/checker/workload -run 'TestSchedules$$' -timeout 60m -args -schedules $(SCHEDULES)
 ## reconnect one client RECONNECTS=10000 times and check for leaks
 suite.reconnects = ./server/servertest -run 'TestReconnects$$' -timeout 60m -args -reconnects $(RECONNECTS)
 ## page through a node with CHILDREN=1000000 children
@@ -124,7 +124,7 @@ $(SUITE_NAMES):
 
 # In this build the Go scheduler follows the seed. Its first use recompiles the standard library.
 simulate: ## simulate RUNS=1000 seeds from SEED=n (0: random), TWICE=20 of them twice; TESTS=TestLog selects
-	overlay=$$($(GO) run ./internal/test/overlay/make deterministic) && \
+	overlay=$$($(GO) run ./internal/test/support/overlay/make deterministic) && \
 	$(TEST) -tags deterministic -overlay "$$overlay" ./internal/test/simulation -run '^($(TESTS))$$' -count=1 -timeout 0 -v \
 		-args -simulation.runs $(RUNS) -simulation.seed $(SEED) -simulation.twice $(TWICE) $(FLAGS)
 

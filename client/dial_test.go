@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client/internal/conn"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/generated"
+	"github.com/coxswain-io/coxswain/internal/test/support/generated"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 )
 
 // page is one file of the manual.

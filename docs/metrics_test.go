@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/base/metric"
-	"github.com/coxswain-io/coxswain/internal/test/generated"
+	"github.com/coxswain-io/coxswain/internal/test/support/generated"
 )
 
 var update = flag.Bool("update", false, "regenerate the tables of metrics and error codes")

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 )
 
 var flatCalls = flag.Int("flat.calls", 12, "calls in each round of TestEveryCallIsFlat")

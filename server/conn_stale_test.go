@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/service/measure"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

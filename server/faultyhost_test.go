@@ -15,7 +15,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/consensus/disk"
-	"github.com/coxswain-io/coxswain/internal/test/nosync"
+	"github.com/coxswain-io/coxswain/internal/test/support/nosync"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/service/measure"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/wire"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/kv"
 	etcd "github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 )
 
 // Sleeping in virtual time stands for the work of Apply and of a turn.

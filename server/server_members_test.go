@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 )
 
 func TestAServerThatIsBehindGetsNoVote(t *testing.T) {

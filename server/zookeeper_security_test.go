@@ -12,10 +12,10 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/internal/test/certificates"
-	"github.com/coxswain-io/coxswain/internal/test/juteclient"
-	"github.com/coxswain-io/coxswain/internal/test/saslclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/saslclient"
 )
 
 func startRequiringSASL(t *testing.T) *Server {

@@ -44,7 +44,7 @@ jobs:
         with:
           path: ~/.cache/coxswain-releases
           # These files list the releases and name the image that builds them.
-          key: releases-${{ matrix.part }}-${{ hashFiles('internal/test/releases/releases.go', '.github/workflows/nightly.yml') }}
+          key: releases-${{ matrix.part }}-${{ hashFiles('internal/test/support/releases/releases.go', '.github/workflows/nightly.yml') }}
       - run: .ci/run full ${{ matrix.part }}
 
   fresh-seeds:

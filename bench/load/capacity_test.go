@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 )
 
 // Every capacity is measured, with small numbers, on processes of our own; each tells all its figures, and leaves a cluster that

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 )
 
 // TestALeaderIsLostDuringARun: the run goes on, and tells for how long nobody was answered.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/test/child"
+	"github.com/coxswain-io/coxswain/internal/test/support/child"
 )
 
 // processes are the servers of one peer's cluster. They keep their addresses and their data over kills and restarts, and end

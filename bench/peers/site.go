@@ -9,7 +9,7 @@ import (
 	"os/exec"
 
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // site is where servers run. The zero value is loopback and the real disk.

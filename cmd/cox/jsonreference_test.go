@@ -12,7 +12,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/coxswain-io/coxswain/internal/test/generated"
+	"github.com/coxswain-io/coxswain/internal/test/support/generated"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 

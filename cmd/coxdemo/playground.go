@@ -3,8 +3,8 @@ package main
 import (
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/internal/test/process"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // playground contains the addresses of the tour's servers.

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/preflight"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // runProgram runs coxswain in a process of its own, and returns its exit status and all that it prints.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/coxswain-io/coxswain/internal/test/generated"
+	"github.com/coxswain-io/coxswain/internal/test/support/generated"
 )
 
 var update = flag.Bool("update", false, "regenerate docs/settings.md")

@@ -13,11 +13,11 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/certificates"
-	"github.com/coxswain-io/coxswain/internal/test/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
-	"github.com/coxswain-io/coxswain/internal/test/zookeeperserver"
+	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/zookeeperserver"
 )
 
 // writeZooCfg writes the configuration of a standalone server whose dataDir is root/zk.

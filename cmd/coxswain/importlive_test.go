@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/juteclient"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
-	"github.com/coxswain-io/coxswain/internal/test/zookeeperserver"
+	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/zookeeperserver"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // Nodes that not everybody may read come only if the import may read them on both sides. It says so before it writes anything. Here another

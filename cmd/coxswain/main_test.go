@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // runText carries out a command line and returns its exit status and what it has written to standard error.

@@ -15,7 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/ports/admin"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway"
-	"github.com/coxswain-io/coxswain/internal/test/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
 )
 
 func TestJoiningOverTLS(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 )
 
 // hookedMachine calls before ahead of each Apply.

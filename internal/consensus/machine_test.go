@@ -17,11 +17,11 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
-	"github.com/coxswain-io/coxswain/internal/test/nosync"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/nosync"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // ledger is a machine that remembers the first application of each command, in order, and which replicas have run. It

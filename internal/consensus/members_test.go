@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/consensus/peerquery"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 )
 
 // newJoiner makes a node that will wait to be added to a cluster. Its Fatal is told to the returned channel.

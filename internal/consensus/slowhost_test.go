@@ -13,8 +13,8 @@ import (
 	"github.com/lni/vfs"
 
 	"github.com/coxswain-io/coxswain/internal/consensus/disk"
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
-	"github.com/coxswain-io/coxswain/internal/test/nosync"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/nosync"
 )
 
 // slowHost is the disk and the outgoing network of one replica, with adjustable speed. A test

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/consensus/disk"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 )
 
 // A process that was killed while it removed a snapshot has left some of its files. They are in nobody's way.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/consensus/peerquery"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/internal/test/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
 )
 
 func TestAClusterOverTLS(t *testing.T) {

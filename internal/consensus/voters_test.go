@@ -18,8 +18,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/consensus/disk"
 	"github.com/coxswain-io/coxswain/internal/test/livedir"
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 )
 
 // failingHost loses power during its first write to the log.

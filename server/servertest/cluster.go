@@ -16,11 +16,11 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/consensus"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
-	"github.com/coxswain-io/coxswain/internal/test/nosync"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/nosync"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 	"github.com/coxswain-io/coxswain/server"
 )
 

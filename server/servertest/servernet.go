@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 )
 
 // serverNet simulates the network between the servers' Raft ports. A fault stalls a connection

@@ -15,7 +15,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
-	"github.com/coxswain-io/coxswain/internal/test/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
 )
 
 // tlsServer starts a transport with TLS.

@@ -25,8 +25,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // shardID is the number of the Raft group.

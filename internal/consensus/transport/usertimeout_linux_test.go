@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
-	"github.com/coxswain-io/coxswain/internal/test/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
 )
 
 // userTimeout is the TCP_USER_TIMEOUT of a connection in milliseconds.

@@ -5,7 +5,7 @@ package state
 import (
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/spin"
+	"github.com/coxswain-io/coxswain/internal/test/support/spin"
 )
 
 func TestModelIsSafe(t *testing.T) { spin.WantSafe(t, "uploads.pml", "#define WITHOUT 0") }

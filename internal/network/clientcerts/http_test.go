@@ -13,8 +13,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
-	"github.com/coxswain-io/coxswain/internal/test/certificates"
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 )
 
 func TestHTTPClosesConnectionsAtExpiry(t *testing.T) {

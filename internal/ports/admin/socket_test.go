@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/ports/admin"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 	"github.com/coxswain-io/coxswain/internal/ports/admin"
-	"github.com/coxswain-io/coxswain/internal/test/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 

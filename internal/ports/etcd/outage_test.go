@@ -14,7 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 )
 
 // outage cuts all servers off from each other for a while.

@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/internal/test/h2window"
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/h2window"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 )
 
 func TestHTTP2ConnectionWindowFitsAllStreams(t *testing.T) {

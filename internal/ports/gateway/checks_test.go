@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"github.com/coxswain-io/coxswain/internal/ports/gateway"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 )
 
 // apiDocument validates traffic against /v1/openapi.json. site.ask and site.follow use it, so every

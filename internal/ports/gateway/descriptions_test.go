@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/generated"
+	"github.com/coxswain-io/coxswain/internal/test/support/generated"
 )
 
 var update = flag.Bool("update", false, "regenerate descriptions.go")

@@ -12,8 +12,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/ports/gateway"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )

@@ -22,10 +22,10 @@ import (
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/internal/service/inprocess"
 	"github.com/coxswain-io/coxswain/internal/service/overload"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/internal/test/h2window"
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/h2window"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/decoy"
+	"github.com/coxswain-io/coxswain/internal/test/support/decoy"
 )
 
 // A walkStep is a request for an OpenAPI operation, and a part of its response in the namespace.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 )
 
 func TestCloseWithoutQuorumMeetsDeadline(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/service/measure"
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )

@@ -3,7 +3,7 @@ package gateway_test
 import (
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 

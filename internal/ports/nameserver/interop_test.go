@@ -18,7 +18,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // startProgram runs a program until the test ends. The path of config is its last argument.

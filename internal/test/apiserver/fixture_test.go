@@ -20,10 +20,10 @@ import (
 	upstream "k8s.io/apiserver/pkg/storage/testing"
 	"k8s.io/utils/clock"
 
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/internal/test/process"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // The upstream tests assume these prefixes of keys and stored values.

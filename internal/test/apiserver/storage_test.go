@@ -12,7 +12,7 @@ import (
 	"k8s.io/apiserver/pkg/util/feature"
 	gates "k8s.io/component-base/featuregate/testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 )
 
 func TestMain(m *testing.M) {

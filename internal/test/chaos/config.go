@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 )
 
@@ -58,7 +58,7 @@ type Config struct {
 	// have one digest (P12).
 	Calm time.Duration
 
-	// Load makes a load and records it, for the tests of the judge. Default: clients of internal/test/workload.
+	// Load makes a load and records it, for the tests of the judge. Default: clients of internal/test/checker/workload.
 	Load func(context.Context, Work) (*history.History, error)
 
 	// Tell is given a line for each thing that happens.

@@ -44,7 +44,7 @@
 //
 // # What it does not do
 //
-// It does not generate load (internal/test/workload) or check histories (internal/test/history). Its power loss tears no write
+// It does not generate load (internal/test/checker/workload) or check histories (internal/test/checker/history). Its power loss tears no write
 // (the tests of internal/consensus do), and it cannot repeat a run exactly
 // (internal/test/simulation can).
 package chaos

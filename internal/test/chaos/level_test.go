@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
-	"github.com/coxswain-io/coxswain/internal/test/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/releases"
 )
 
 // TestRaise raises the feature level of an upgraded cluster under load and faults. A level rises only

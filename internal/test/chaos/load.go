@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/history"
-	"github.com/coxswain-io/coxswain/internal/test/workload"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/workload"
 )
 
 // load runs clients that do random things.

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
-	"github.com/coxswain-io/coxswain/internal/test/overlay"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/overlay"
 )
 
 // directory is for what outlives one test: binaries.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 )
 
 // TestMixedProtocols runs the clients of package contract against a secured cluster while

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
 )
 
 // round hurts the cluster under one load, heals it, and judges. It returns what was against the rules, with an error of the run

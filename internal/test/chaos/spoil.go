@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/workload"
+	"github.com/coxswain-io/coxswain/internal/test/checker/workload"
 )
 
 // SpoilDisks spoils the disk of the leader Config.Rounds times, under load, in turn by failing fsyncs, lack of room and slowness. It

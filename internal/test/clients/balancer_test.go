@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // nginxConfig wraps the manual's configuration. Its arguments are a directory, the http part and the limits.

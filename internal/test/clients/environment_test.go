@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
-	"github.com/coxswain-io/coxswain/internal/test/certificates"
 	"github.com/coxswain-io/coxswain/internal/test/clients"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
 )
 
 // TestEnvironmentMatchesTheManual sets each variable in the manual's table to a value that fails any

@@ -26,8 +26,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/clients"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 

@@ -18,7 +18,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/test/clients"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 

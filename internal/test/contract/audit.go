@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
 )
 
 // audit lists the writes that reached the register. It resolves unknown outcomes, which would

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
-	"github.com/coxswain-io/coxswain/internal/test/child"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/child"
 )
 
 const password = "drill password"

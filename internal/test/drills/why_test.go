@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // The tests of cox do not link the etcd port, which alone can create a leased key.

@@ -26,7 +26,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute/datadir"
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
 	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/zookeeperserver"
+	"github.com/coxswain-io/coxswain/internal/test/support/zookeeperserver"
 )
 
 // layout describes a ZooKeeper ensemble.

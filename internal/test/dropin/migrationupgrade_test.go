@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/core/migration"
-	"github.com/coxswain-io/coxswain/internal/test/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/releases"
 )
 
 // TestInteropRaiseDuringTakeOver upgrades a cluster that is armed to take over from ZooKeeper. Old

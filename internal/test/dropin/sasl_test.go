@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/zookeeperserver"
+	"github.com/coxswain-io/coxswain/internal/test/support/zookeeperserver"
 )
 
 // zkCli runs commands in ZooKeeper's shell, and checks that the output contains each wanted text.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 )
 
 // artifactsVariable names, inside a sandbox, the directory with the programs and image archives.

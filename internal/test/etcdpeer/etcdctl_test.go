@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 )
 
 // shell runs bash commands with the binaries under test and the etcdctl in PATH.

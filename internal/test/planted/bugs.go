@@ -1,6 +1,6 @@
 package planted
 
-import "github.com/coxswain-io/coxswain/internal/test/overlay"
+import "github.com/coxswain-io/coxswain/internal/test/support/overlay"
 
 // Bug is one planted bug and the suite that must find it.
 type Bug struct {

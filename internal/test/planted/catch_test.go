@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/overlay"
+	"github.com/coxswain-io/coxswain/internal/test/support/overlay"
 )
 
 var only = flag.String("planted.only", "", "regular expression: only the bugs of these names")

@@ -1,6 +1,6 @@
 package planted
 
-import "github.com/coxswain-io/coxswain/internal/test/overlay"
+import "github.com/coxswain-io/coxswain/internal/test/support/overlay"
 
 // contextBugs ignore a context. The general cancellation tests must find them.
 var contextBugs = []Bug{

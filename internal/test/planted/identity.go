@@ -1,6 +1,6 @@
 package planted
 
-import "github.com/coxswain-io/coxswain/internal/test/overlay"
+import "github.com/coxswain-io/coxswain/internal/test/support/overlay"
 
 // identityBugs concern namespaces and lost credentials.
 var identityBugs = []Bug{

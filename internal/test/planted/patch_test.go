@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/overlay"
+	"github.com/coxswain-io/coxswain/internal/test/support/overlay"
 )
 
 var patch = flag.String("planted.patch", "", "a diff against the project's root, given by its absolute `path`")

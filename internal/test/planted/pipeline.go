@@ -1,6 +1,6 @@
 package planted
 
-import "github.com/coxswain-io/coxswain/internal/test/overlay"
+import "github.com/coxswain-io/coxswain/internal/test/support/overlay"
 
 func pipelineModel(words string) Suite {
 	return Suite{Package: "./server/internal/proposer", Run: "^TestPipelineModel$", Words: words}

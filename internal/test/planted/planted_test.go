@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/overlay"
+	"github.com/coxswain-io/coxswain/internal/test/support/overlay"
 )
 
 // TestEveryBugCanBePlanted applies each bug to today's source.

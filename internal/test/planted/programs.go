@@ -1,6 +1,6 @@
 package planted
 
-import "github.com/coxswain-io/coxswain/internal/test/overlay"
+import "github.com/coxswain-io/coxswain/internal/test/support/overlay"
 
 // afterCatchUp is the simulation whose runs end with a long partition and a leader's death.
 func afterCatchUp(words string) Suite {

@@ -1,6 +1,6 @@
 package planted
 
-import "github.com/coxswain-io/coxswain/internal/test/overlay"
+import "github.com/coxswain-io/coxswain/internal/test/support/overlay"
 
 // contract is the part of the contract suite that run selects. On a busy machine, the whole suite
 // takes longer than a bug may.

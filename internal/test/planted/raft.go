@@ -3,7 +3,7 @@ package planted
 import (
 	"slices"
 
-	"github.com/coxswain-io/coxswain/internal/test/overlay"
+	"github.com/coxswain-io/coxswain/internal/test/support/overlay"
 )
 
 // simulatedLog is the simulation of the log alone.

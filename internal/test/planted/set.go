@@ -3,7 +3,7 @@ package planted
 import (
 	"slices"
 
-	"github.com/coxswain-io/coxswain/internal/test/overlay"
+	"github.com/coxswain-io/coxswain/internal/test/support/overlay"
 )
 
 // edit replaces text in a file of this module.

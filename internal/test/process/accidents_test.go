@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/process"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 )
 
 // One cluster goes through one accident after the other while clients write: each start has another host name, as in containers, a server

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/service/backup"
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

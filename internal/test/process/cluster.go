@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/test/child"
+	"github.com/coxswain-io/coxswain/internal/test/support/child"
 	"github.com/coxswain-io/coxswain/server"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/process"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 )
 
 // TestAServerThatWaitsIsAlive: at the first start a server waits until all members are there. A liveness probe would kill it if

@@ -19,8 +19,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/process"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 )
 
 // BenchmarkNoisyNeighbour measures one team's sequential writes on three server processes, alone

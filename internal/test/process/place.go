@@ -12,7 +12,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // A Place specifies where a server runs: its HOST:PORT addresses and an optional wrapper command,

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/process"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 )
 
 // restoreAll restores backups for servers at places, the ith one for server i+1, and returns their directory.

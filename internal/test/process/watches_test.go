@@ -13,10 +13,10 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/tap"
+	"github.com/coxswain-io/coxswain/internal/test/checker/workload"
 	"github.com/coxswain-io/coxswain/internal/test/process"
-	"github.com/coxswain-io/coxswain/internal/test/tap"
-	"github.com/coxswain-io/coxswain/internal/test/workload"
 )
 
 var (

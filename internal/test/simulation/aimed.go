@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
-	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
+	"github.com/coxswain-io/coxswain/internal/test/checker/raftcheck"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 )
 
 // This file has the faults that wait for a critical moment, or arrange one.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
-	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
+	"github.com/coxswain-io/coxswain/internal/test/checker/raftcheck"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 )
 
 // cluster is the machines and networks of a run, whatever service they run.

@@ -17,7 +17,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
-	"github.com/coxswain-io/coxswain/internal/test/etcdmodel"
+	"github.com/coxswain-io/coxswain/internal/test/checker/etcdmodel"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

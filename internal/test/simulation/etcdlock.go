@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/coxswain-io/coxswain/internal/test/etcdmodel"
+	"github.com/coxswain-io/coxswain/internal/test/checker/etcdmodel"
 )
 
 // etcdLock names a lock that is also an election. Some ranges over etcdKeys include its contenders.

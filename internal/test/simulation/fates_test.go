@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
 )
 
 // TestFatesAreSettled: the truth knows what became of writes and sessions, and leaves alone what is known.

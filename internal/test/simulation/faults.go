@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 )
 
 // machineFaults affect the servers' processes, disks and links.

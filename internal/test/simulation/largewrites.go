@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/overlay"
+	"github.com/coxswain-io/coxswain/internal/test/support/overlay"
 	"github.com/coxswain-io/coxswain/znode"
 )
 

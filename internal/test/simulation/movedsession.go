@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 )
 
 // A movedSession is shared by two processes. The first writes through a follower that is cut off, and

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
-	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
+	"github.com/coxswain-io/coxswain/internal/test/checker/raftcheck"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 )
 
 // network is a memnet.Network whose stalls nest.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/consensus/readindex"
-	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
-	"github.com/coxswain-io/coxswain/internal/test/simdisk"
+	"github.com/coxswain-io/coxswain/internal/test/checker/raftcheck"
+	"github.com/coxswain-io/coxswain/internal/test/support/simdisk"
 )
 
 // A node is a machine with one server's data. It outlives the processes that run on it.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
-	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
+	"github.com/coxswain-io/coxswain/internal/test/checker/raftcheck"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 )
 
 // This file has the faults that separate what a leader has offered from what it knows to be committed.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
+	"github.com/coxswain-io/coxswain/internal/test/checker/raftcheck"
 )
 
 // This file has the trials of the offer rules. Each arranges a situation that random faults rarely

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
+	"github.com/coxswain-io/coxswain/internal/test/checker/raftcheck"
 )
 
 // aimReads starts reads at the moments when a server is most likely to be behind without knowing.

@@ -16,8 +16,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/state"
-	"github.com/coxswain-io/coxswain/internal/test/history"
-	"github.com/coxswain-io/coxswain/internal/test/workload"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/workload"
 )
 
 // serverRun is a run of servers, clients and recipes.

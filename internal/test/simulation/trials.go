@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/consensus"
-	"github.com/coxswain-io/coxswain/internal/test/raftcheck"
+	"github.com/coxswain-io/coxswain/internal/test/checker/raftcheck"
 )
 
 // A trial checks a promise about progress, which random faults would obscure. It runs on a healthy

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/test/memnet"
-	"github.com/coxswain-io/coxswain/internal/test/overlay/probe"
-	"github.com/coxswain-io/coxswain/internal/test/tap"
+	"github.com/coxswain-io/coxswain/internal/test/checker/tap"
+	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/overlay/probe"
 )
 
 // world is what the clusters of a run share: the seed's choices, the clients and the result.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
-	"github.com/coxswain-io/coxswain/internal/test/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/releases"
 )
 
 // restartADayLater restarts server i as if it had been upgraded 25 hours ago.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/releases"
 )
 
 var seedList = flag.String("upgrade.seeds", "", "the workloads of TestServesWhatReleasesServed, such as 1-50 or 3,17")

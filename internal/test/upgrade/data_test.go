@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/process"
-	"github.com/coxswain-io/coxswain/internal/test/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/releases"
 )
 
 // A coldUpgrade stops all servers of a release at once, and starts today's on their data.

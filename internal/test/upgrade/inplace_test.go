@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	packages "github.com/coxswain-io/coxswain/internal/test/clients"
-	"github.com/coxswain-io/coxswain/internal/test/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/releases"
 )
 
 // TestInteropClientPackagesUpgradeInPlace installs the latest release's packages, upgrades them, and

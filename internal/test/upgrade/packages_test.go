@@ -7,8 +7,8 @@ import (
 	"golang.org/x/mod/semver"
 
 	"github.com/coxswain-io/coxswain/internal/base/buildinfo"
-	"github.com/coxswain-io/coxswain/internal/test/binaries"
-	"github.com/coxswain-io/coxswain/internal/test/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/releases"
 )
 
 // pip, apt and Helm keep an installed package if the new one has the same version. All packages

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/releases"
 )
 
 // TestRollbackAfterRestore checks that a restore by this release leaves a rollback possible.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/releases"
 )
 
 var clients = flag.Int("upgrade.clients", 64, "how many clients work during the upgrade")

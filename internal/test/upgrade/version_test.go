@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	packages "github.com/coxswain-io/coxswain/internal/test/clients"
-	"github.com/coxswain-io/coxswain/internal/test/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/releases"
 )
 
 // A version is a server, with applications that use the client packages of the same commit.

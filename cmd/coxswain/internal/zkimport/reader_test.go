@@ -11,9 +11,9 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/juteclient"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
-	"github.com/coxswain-io/coxswain/internal/test/zookeeperserver"
+	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/zookeeperserver"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"

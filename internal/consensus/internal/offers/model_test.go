@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/spin"
+	"github.com/coxswain-io/coxswain/internal/test/support/spin"
 )
 
 // bounds are the parameters of offers.pml.

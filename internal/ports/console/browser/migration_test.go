@@ -12,7 +12,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // Before the switch the cluster opens no sessions, which the rest of the overview needs.

@@ -19,9 +19,9 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/consensus"
-	"github.com/coxswain-io/coxswain/internal/test/certificates"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
 	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 	"github.com/coxswain-io/coxswain/server"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/sasl/kerberos"
-	"github.com/coxswain-io/coxswain/internal/test/saslclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/saslclient"
 )
 
 const sampleJAAS = `/* users */ Server {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/workload"
+	"github.com/coxswain-io/coxswain/internal/test/checker/workload"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 

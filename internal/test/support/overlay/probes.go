@@ -129,7 +129,7 @@ func probed() (all []Replacement) {
 			forwards[dir] = true
 			all = append(all, Replacement{
 				File: dir + "/simprobe.go",
-				New:  fmt.Sprintf(forward, path.Base(dir), "github.com/coxswain-io/coxswain/internal/test/overlay/probe"),
+				New:  fmt.Sprintf(forward, path.Base(dir), "github.com/coxswain-io/coxswain/internal/test/support/overlay/probe"),
 			})
 		}
 	}

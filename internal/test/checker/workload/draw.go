@@ -7,7 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
 )
 
 // draw chooses what to ask for. It remembers what its worker has seen, so that conditions are often met and often just not.

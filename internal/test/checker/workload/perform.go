@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
 )
 
 // perform makes one call and returns what it has answered. also goes with a Get, Exists or Children.

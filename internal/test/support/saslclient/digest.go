@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
 )
 
 // LogIn authenticates a connected client. A rejection is returned as a [jute.Code].

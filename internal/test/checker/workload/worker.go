@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
 )
 
 // worker is one client of a run, with one session after another. All but what mu guards belongs to the goroutine that runs it.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/history"
-	"github.com/coxswain-io/coxswain/internal/test/tap"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/tap"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"

@@ -4,9 +4,9 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/bubble"
-	"github.com/coxswain-io/coxswain/internal/test/history"
-	"github.com/coxswain-io/coxswain/internal/test/workload"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/workload"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 )
 
 var uses = flag.Int("workload.uses", 40, "how often TestLocks uses what a lock protects")

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
 // Jar is Debian's ZooKeeper. Its manifest names the jars that it needs.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
 )
 
 // justified are the refusals that the state of the tree can be the reason for.

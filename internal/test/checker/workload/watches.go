@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
 )
 
 // shot is a one-shot watch.

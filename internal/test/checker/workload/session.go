@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
 )
 
 // session is one session of a worker, over one client. What calls made at once change, worker.mu guards.

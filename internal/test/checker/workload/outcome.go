@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/history"
+	"github.com/coxswain-io/coxswain/internal/test/checker/history"
 )
 
 // pending is a write whose fate is unknown, and of which the service will be asked.

@@ -1,7 +1,7 @@
 // Command make writes the overlay of a set and prints the path of its overlay.json:
 //
-//	go test -overlay "$(go run ./internal/test/overlay/make deterministic)" -tags deterministic ./internal/test/simulation
-//	go build -overlay "$(go run ./internal/test/overlay/make wallclock)" ./cmd/coxswain
+//	go test -overlay "$(go run ./internal/test/support/overlay/make deterministic)" -tags deterministic ./internal/test/simulation
+//	go build -overlay "$(go run ./internal/test/support/overlay/make wallclock)" ./cmd/coxswain
 package main
 
 import (
@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/test/overlay"
+	"github.com/coxswain-io/coxswain/internal/test/support/overlay"
 )
 
 func main() {
