@@ -11,7 +11,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -220,7 +220,7 @@ func TestBacklogsAreBoundedTogether(t *testing.T) {
 
 // Many backlogs are served by a few goroutines, none of which waits for one user.
 func TestManySlowUsers(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	inBubble(t, func(t *testing.T, s *service, c *Client) {
 		list := make([]observer, 2*senderWatchesMax+1)
 		for i := range list {
@@ -294,7 +294,7 @@ func TestBacklogOutlivesTheSession(t *testing.T) {
 
 // A watch can be closed at any time: its channel is closed, and nothing is left.
 func TestWatchesAreClosedDuringEverything(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for seed := range uint64(40) {
 		inBubble(t, func(t *testing.T, s *service, c *Client) {
 			rng := rand.New(rand.NewPCG(seed, 5))

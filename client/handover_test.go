@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -197,7 +197,7 @@ func TestTokenUsedTwiceServesOneProcess(t *testing.T) {
 
 // The attempts of a Dial whose welcomes were lost could be above those of the next one with the same token, at random.
 func TestTokenCanBeDialedAgainAfterALostWelcome(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for range 20 {
 		inBubble(t, func(t *testing.T, s *service, c *Client) {
 			id := c.Session().ID

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -75,7 +75,7 @@ func (s *service) dials() (n int) {
 }
 
 func TestClientsSpreadOverNearestServers(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	noise := func(string) time.Duration { return rand.N(30 * time.Millisecond) }
 	for name, c := range map[string]struct {
 		rtt  func(string) time.Duration
@@ -168,7 +168,7 @@ func TestDialRejectsInvalidRelocateVariable(t *testing.T) {
 }
 
 func TestClientAvoidsFailedServer(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for _, cfg := range []Config{{Relocate: true}, {Preferred: []string{"near:1"}}} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newService("near:1", "far:2")

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -48,7 +48,7 @@ func expireNow(s *service, c *Client) {
 }
 
 func TestRenewedClientGoesOnInAnotherSession(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	inRenewing(t, func(t *testing.T, s *service, c *Client) {
 		var w *Watch
 		if _, _, err := c.Exists(t.Context(), "/w", WithWatch(&w)); err != nil {
@@ -185,7 +185,7 @@ func TestServerThatRefusesNewSessionsAsExpiredIsNotAskedInALoop(t *testing.T) {
 // For every caller, a write that has succeeded was applied once, one that has failed as not applied was not, and one that is unknown
 // may have been. Sessions end at random, also while the next one is opened.
 func TestRandomEndsOfSessionsNeitherLoseNorRepeatWrites(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for seed := range uint64(15) {
 		synctest.Test(t, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 7))

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -206,7 +206,7 @@ func TestLongReplayIsNoStandstill(t *testing.T) {
 }
 
 func TestWatchesAreResumedInChunks(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	inBubble(t, func(t *testing.T, s *service, c *Client) {
 		const n = 10_000
 		list := make([]observer, n)

@@ -23,7 +23,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // image is what the Dockerfile says of it.
@@ -133,7 +133,7 @@ func (c *container) stop(t *testing.T) {
 func until(ctx context.Context, t *testing.T, probe func() error) {
 	t.Helper()
 	var err error
-	if poll.Wait(ctx, func() bool { err = probe(); return err == nil }) != nil {
+	if testkit.Wait(ctx, func() bool { err = probe(); return err == nil }) != nil {
 		t.Fatal(err)
 	}
 }

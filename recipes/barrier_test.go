@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -88,7 +88,7 @@ func TestBarrierIsLiftedForThoseWhoWaited(t *testing.T) {
 	b, c := recipes.NewBarrier(view(t, root), "/b"), view(t, root)
 	raise(t, b)
 	waited := background(func() error { return b.Wait(within(t)) })
-	poll.Eventually(t, "who waited has gone", func() bool { // the first time it may not wait yet
+	testkit.Eventually(t, "who waited has gone", func() bool { // the first time it may not wait yet
 		if _, err := c.Multi(within(t), client.DeleteOp("/b"), client.CreateOp("/b", nil)); err != nil {
 			t.Fatal(err)
 		}
@@ -127,7 +127,7 @@ func TestBarrierAsksAgainInTheNextSession(t *testing.T) {
 		waits := background(func() error { return recipes.NewBarrier(c, "/b").Wait(within(t)) })
 		cluster.ExpireSession(id)
 		cluster.ReleaseSession(id)
-		poll.Eventually(t, "renewed", func() bool { return c.Session().Renewals == 1 })
+		testkit.Eventually(t, "renewed", func() bool { return c.Session().Renewals == 1 })
 		lift(t, recipes.NewBarrier(other, "/b"))
 		must(t, outcome(t, "waiting", waits))
 	})

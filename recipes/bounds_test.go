@@ -11,9 +11,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -180,7 +179,7 @@ func TestDelaysEndOnTime(t *testing.T) {
 			try := func() error { return errorOf(recipes.NewLease(c, "/lease").TryAcquire(ctx, nil, delay)) }
 			err := try()
 			time.Sleep(delay - time.Second)
-			return errors.Join(err, poll.Wait(ctx, func() bool { return try() == nil }))
+			return errors.Join(err, testkit.Wait(ctx, func() bool { return try() == nil }))
 		})
 		running.Wait()
 	})
@@ -247,7 +246,7 @@ func TestCounterStarvesNobody(t *testing.T) {
 }
 
 func TestQueueWorkersAllProgress(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		const workers, jobsEach = 60, 5
 		c := d.dial()
@@ -315,9 +314,9 @@ func TestPartitionerConvergesOnTime(t *testing.T) {
 		}
 		doomed := d.dial()
 		a, b := join(d.dial(), "a"), join(doomed, "b")
-		poll.Within(t, 15*slowCommit, "the split", func() bool { return a.Load()+b.Load() == 256 && min(a.Load(), b.Load()) > 100 })
+		testkit.Within(t, 15*slowCommit, "the split", func() bool { return a.Load()+b.Load() == 256 && min(a.Load(), b.Load()) > 100 })
 		d.HoldSession(doomed.Session().ID)
-		poll.Within(t, replacedWithin+3*slowCommit, "the takeover", func() bool { return a.Load() == 256 })
+		testkit.Within(t, replacedWithin+3*slowCommit, "the takeover", func() bool { return a.Load() == 256 })
 	})
 }
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -93,7 +93,7 @@ func TestCacheTellsWhatItHasMissed(t *testing.T) {
 // forget what was long ago, each view of each cache is exactly the tree of its zxid, views do not go back, and the changes lead
 // from each to the next.
 func TestCacheIsExactThroughFaults(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3, func(c *server.Config) { c.SnapshotEntries = 100 })
 		setup, judge := cluster.Client(t), cluster.Client(t)

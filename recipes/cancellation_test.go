@@ -24,8 +24,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/checker/tap"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
@@ -54,7 +54,7 @@ const (
 //
 // It counts goroutines, so it must not run in parallel with other tests.
 func TestEveryCallHonoursItsContext(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for _, subject := range blockingCalls {
 		t.Run(subject.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	problems "github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -26,7 +26,7 @@ func createSequential(t *testing.T, c *client.Client, prefix string) string {
 
 func awaitWaiter(t *testing.T, c *client.Client, path string) {
 	t.Helper()
-	poll.Eventually(t, "one holder and one waiter", func() bool {
+	testkit.Eventually(t, "one holder and one waiter", func() bool {
 		e, err := recipes.Explain(t.Context(), c, path)
 		return err == nil && len(e.Holders()) == 1 && len(e.Waiters()) == 1
 	})
@@ -114,7 +114,7 @@ func TestUnsafeLockMixIsReported(t *testing.T) {
 				t.Errorf("%s is ignored by %q, want %q: %v", tt.path, e.IgnoredBy, tt.want, err)
 			}
 		}
-		poll.Eventually(t, "the problem", func() bool {
+		testkit.Eventually(t, "the problem", func() bool {
 			status, err := client.Health(ctx, client.Config{Servers: cluster.Addrs(), DialContext: cluster.DialContext})
 			return err == nil && slices.ContainsFunc(status.Problems, func(p problems.Problem) bool {
 				return p.Code == problems.UnsafeLockMix && strings.Contains(p.What, "kazoo")

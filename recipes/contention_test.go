@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -35,7 +35,7 @@ func (d *distant) crowd(n int, call func(context.Context, *client.Client) error)
 }
 
 func TestFreePermitsAreGrantedTogether(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		const callers = 100
 		d.takes(0, 6*peerRTT, d.crowd(callers, func(ctx context.Context, c *client.Client) error {
@@ -63,7 +63,7 @@ func TestNewCounterTakesAdditionsTogether(t *testing.T) {
 }
 
 func TestWaitersAreWokenTogether(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	const waiters = 30
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		c := d.dial()
@@ -105,7 +105,7 @@ func TestWaitersAreWokenTogether(t *testing.T) {
 }
 
 func TestConflictingUpdatesStarveNobody(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		for name, update := range map[string]func(context.Context, *client.Client) error{
 			"value": func(ctx context.Context, c *client.Client) error {

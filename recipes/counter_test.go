@@ -15,8 +15,8 @@ import (
 	"weak"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -98,7 +98,7 @@ func TestCounterAddsOnceWhateverBreaks(t *testing.T) {
 		leader := cluster.Leader()
 		cluster.Partition([]int{leader}, []int{(leader + 1) % 3, (leader + 2) % 3})
 		cluster.CutClients((leader + 1) % 3)
-		poll.Eventually(t, "another leader", func() bool { return cluster.Leader() != leader })
+		testkit.Eventually(t, "another leader", func() bool { return cluster.Leader() != leader })
 		cluster.Heal()
 		sums := <-over
 		last := oneAfterTheOther(t, sums)
@@ -261,7 +261,7 @@ func TestCounterForgetsCallersWhoGiveUp(t *testing.T) {
 		must(t, err)
 		cluster.HoldSession(c.Session().ID)
 		left := givenUp(t, func(ctx context.Context) { _, _ = n.Add(ctx, 1) })
-		poll.Eventually(t, "all but those of the write under way are forgotten", func() bool { return left() < 10 })
+		testkit.Eventually(t, "all but those of the write under way are forgotten", func() bool { return left() < 10 })
 		cluster.ReleaseSession(c.Session().ID)
 	})
 }

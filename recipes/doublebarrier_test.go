@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -63,7 +63,7 @@ func TestDoubleBarrierBeginsAndEndsTogether(t *testing.T) {
 			if i == 2 {
 				break
 			}
-			poll.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == i+1 })
+			testkit.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == i+1 })
 			for _, e := range entries {
 				select {
 				case e := <-e:
@@ -87,7 +87,7 @@ func TestDoubleBarrierBeginsAndEndsTogether(t *testing.T) {
 		for _, a := range in[:2] {
 			left = append(left, background(func() error { return a.Leave(within(t)) }))
 		}
-		poll.Eventually(t, "leaving", func() bool {
+		testkit.Eventually(t, "leaving", func() bool {
 			names, _, err := watcher.Children(within(t), "/b/in")
 			return err == nil && len(names) == 1
 		})
@@ -110,7 +110,7 @@ func TestDoubleBarrierBeginsAndEndsTogether(t *testing.T) {
 		if err := in[0].Leave(within(t)); err != nil {
 			t.Errorf("once more: %v", err)
 		}
-		poll.Eventually(t, "nothing is left", func() bool {
+		testkit.Eventually(t, "nothing is left", func() bool {
 			_, there, err := watcher.Exists(within(t), "/b")
 			return err == nil && !there
 		})
@@ -146,9 +146,9 @@ func TestDoubleBarrierOneTooManyWaits(t *testing.T) {
 	x, y := attending(within(t), b), attending(within(t), b)
 	first, second := attended(t, x), attended(t, y)
 	z, u := attending(within(t), b), attending(within(t), b)
-	poll.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 2 })
+	testkit.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 2 })
 	left := background(func() error { return first.Leave(within(t)) })
-	poll.Eventually(t, "leaving", func() bool {
+	testkit.Eventually(t, "leaving", func() bool {
 		names, _, err := watcher.Children(within(t), "/b/in")
 		return err == nil && len(names) == 1
 	})
@@ -183,7 +183,7 @@ func TestDoubleBarrierDoesNotCountWhoGivesUp(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	why := errors.New("impatient")
 	gone := attending(ctx, b)
-	poll.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 1 })
+	testkit.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 1 })
 	cancel(why)
 	if e := <-gone; !errors.Is(e.err, why) {
 		t.Error(e.err)
@@ -192,7 +192,7 @@ func TestDoubleBarrierDoesNotCountWhoGivesUp(t *testing.T) {
 		t.Errorf("%d are still in line", n)
 	}
 	x := attending(within(t), b)
-	poll.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 1 })
+	testkit.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 1 })
 	select {
 	case e := <-x:
 		t.Fatalf("alone inside: %v", e.err)
@@ -220,7 +220,7 @@ func TestDoubleBarrierCountsItsMembersOnly(t *testing.T) {
 	}
 	b := recipes.NewDoubleBarrier(view(t, root), "/b", 2)
 	x := attending(within(t), b)
-	poll.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 4 })
+	testkit.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, "/b") == 4 })
 	select {
 	case e := <-x:
 		t.Fatalf("alone inside: %v", e.err)
@@ -238,7 +238,7 @@ func TestDoubleBarrierUnderFaults(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3)
 		watcher := cluster.Client(t)
 		eventuallyInLine := func(path string, n int) {
-			poll.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, path) == n })
+			testkit.Eventually(t, "in line", func() bool { return waitingAt(t, watcher, path) == n })
 		}
 		pair := func(path string, change ...func(*client.Config)) (*client.Client, *recipes.Attendance, *recipes.Attendance) {
 			c := cluster.Client(t, change...)

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -31,7 +31,7 @@ func campaign(t *testing.T, ctx context.Context, e *recipes.Election, watcher *c
 // candidates waits until there are n candidates in the election at /e.
 func candidates(t *testing.T, watcher *client.Client, n int) (names []string) {
 	t.Helper()
-	poll.Eventually(t, "candidates", func() bool {
+	testkit.Eventually(t, "candidates", func() bool {
 		var err error
 		names, _, err = watcher.Children(within(t), "/e")
 		return err == nil && len(names) == n || n == 0 && errors.Is(err, client.ErrNoNode)

@@ -15,9 +15,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -51,7 +50,7 @@ const (
 // every term and every value once, in order. See [electionRecord.judge] for what is checked. A failure names its seed;
 // -elections.seed SEED makes the same faults happen again, at about the same moments.
 func TestElections(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3, func(c *server.Config) {
 			log := c.Log.Level(zerolog.ErrorLevel) // elections are no news here
@@ -210,7 +209,7 @@ func (r *electionRun) finish() {
 	t.Helper()
 	r.stop()
 	r.campaigns.Wait()
-	poll.Eventually(t, "an empty line", func() bool {
+	testkit.Eventually(t, "an empty line", func() bool {
 		names, _, err := r.stranger.Children(within(t), electionPath)
 		return len(names) == 0 && (err == nil || errors.Is(err, client.ErrNoNode))
 	})

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -109,7 +109,7 @@ func TestExplainWhatRecipesMake(t *testing.T) {
 			read <- err
 		}()
 	}
-	poll.Eventually(t, "in line", func() bool { return len(explained(t, c, "/l").Claims) == 3 })
+	testkit.Eventually(t, "in line", func() bool { return len(explained(t, c, "/l").Claims) == 3 })
 	check("/l", "lock  1s> 2s>")
 	if err := w.Downgrade(within(t)); err != nil {
 		t.Fatal(err)
@@ -139,7 +139,7 @@ func TestExplainWhatRecipesMake(t *testing.T) {
 		_, err := semaphore.Acquire(waiting, 3)
 		acquired <- err
 	}()
-	poll.Eventually(t, "in line", func() bool { return len(explained(t, c, "/s").Claims) == 2 })
+	testkit.Eventually(t, "in line", func() bool { return len(explained(t, c, "/s").Claims) == 2 })
 	e := explained(t, c, "/s")
 	if hold, wait := e.Holders(), e.Waiters(); e.Purpose != recipes.PurposeSemaphore || e.Permits != 3 ||
 		len(hold) != 1 || hold[0].Permits != 2 || len(wait) != 1 || wait[0].Permits != 3 || wait[0].WaitsFor != "/s/permits" {

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 var flatCalls = flag.Int("flat.calls", 12, "calls in each round of TestEveryCallIsFlat")
@@ -29,7 +29,7 @@ const (
 //
 // It profiles the process, so it must not run in parallel with other tests.
 func TestEveryCallIsFlat(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	if raceDetector() {
 		t.Skip("too slow with the race detector, under which TestEveryCallHonoursItsContext makes the same calls")
 	}

@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 func TestLocksSurviveFrozenServer(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	const clients, timeout = 200, 4 * time.Second
 	for name, afterLeader := range map[string]int{"leader": 0, "follower": 1} {
 		bubble.Run(t, name, func(t *testing.T) {

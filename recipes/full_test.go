@@ -17,8 +17,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/service/overload"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -108,11 +108,11 @@ var limitColumns = map[string]struct {
 		}
 	}},
 	"memory": {server: server.Config{MemoryLimit: overload.MemoryLimitMin}, fill: func(t *limitedTeam) {
-		poll.Eventually(t, "the memory is measured", func() bool { return t.cluster.Server(0).Status().MemoryUsed > 0 })
+		testkit.Eventually(t, "the memory is measured", func() bool { return t.cluster.Server(0).Status().MemoryUsed > 0 })
 		t.fill(client.ErrNoSpace, "n", 1<<20)
 	}},
 	"a follower's disk": {followers: 2, server: server.Config{DiskWatermark: 1 << 60}, fill: func(t *limitedTeam) {
-		poll.Eventually(t, "the disk is low", func() bool { return t.cluster.Server(t.cluster.Leader()).WritesRefused() != "" })
+		testkit.Eventually(t, "the disk is low", func() bool { return t.cluster.Server(t.cluster.Leader()).WritesRefused() != "" })
 		t.fill(client.ErrNoSpace, "n", 1)
 	}},
 	"idempotency keys": {spec: admin.NamespaceSpec{Bytes: 1 << 20}, fill: func(t *limitedTeam) {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -89,7 +89,7 @@ func TestGroupIsWhoHasJoined(t *testing.T) {
 	// Who is deleted is told so and does not come back by himself.
 	must(t, observer.Delete(within(t), "/g/one"))
 	membersAre(t, members, unnamed.Name()+"=w")
-	poll.Eventually(t, "lost", func() bool {
+	testkit.Eventually(t, "lost", func() bool {
 		state, _ := one.State()
 		return state == client.RegistrationLost && errors.Is(one.Err(), client.ErrNoNode)
 	})
@@ -157,14 +157,14 @@ func TestGroupMembersComeAndGoWithTheirSessions(t *testing.T) {
 		cluster.ExpireSession(mortal.Session().ID)
 		cluster.ExpireSession(lasting.Session().ID)
 		var after []recipes.Member
-		poll.Eventually(t, "back", func() bool {
+		testkit.Eventually(t, "back", func() bool {
 			after = membersAre(t, members, "lasting=2")
 			return after[0].Joined > before[0].Joined
 		})
 		if after[0].Session == before[0].Session {
 			t.Errorf("before %+v, after %+v", before[0], after[0])
 		}
-		poll.Eventually(t, "the end", func() bool {
+		testkit.Eventually(t, "the end", func() bool {
 			state, _ := dies.State()
 			return state == client.RegistrationLost && errors.Is(dies.Err(), client.ErrSessionExpired)
 		})

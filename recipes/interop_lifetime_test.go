@@ -12,8 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -62,7 +62,7 @@ func TestInteropKazooLockOutlivesIdlePathAndRestart(t *testing.T) {
 	awaitReaper := func() {
 		_, err := c.Multi(within(t), client.CreateOp("/z/a", nil, client.ContainerParents()), client.DeleteOp("/z/a"))
 		must(t, err)
-		poll.Eventually(t, "the deletion of an empty container", func() bool {
+		testkit.Eventually(t, "the deletion of an empty container", func() bool {
 			_, exists, err := c.Exists(within(t), "/z")
 			return err == nil && !exists
 		})

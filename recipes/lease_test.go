@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -116,7 +116,7 @@ func TestLeaseRunsOut(t *testing.T) {
 		}
 		// Then the service does, some seconds later at most.
 		var next *recipes.LeaseHold
-		poll.Eventually(t, "it is free", func() bool {
+		testkit.Eventually(t, "it is free", func() bool {
 			var err error
 			next, err = l.TryAcquire(within(t), nil, time.Minute)
 			return err == nil
@@ -147,7 +147,7 @@ func TestLeaseOutlivesItsSession(t *testing.T) {
 		}
 		done(t, "the session", c.SessionContext().Done())
 		taken(t, recipes.NewLease(watcher, path), t.Name(), h.Fence())
-		poll.Eventually(t, "it is renewed in the next session", func() bool { return h.Renew(within(t)) == nil })
+		testkit.Eventually(t, "it is renewed in the next session", func() bool { return h.Renew(within(t)) == nil })
 		if _, err := h.Commit(within(t), client.CreateOp(path+"-written", nil)); err != nil {
 			t.Error(err)
 		}
@@ -231,7 +231,7 @@ func TestLeaseUnderFaults(t *testing.T) {
 			renewal := make(chan error, 1)
 			go func() { renewal <- h.Renew(within(t)) }()
 			var other *recipes.LeaseHold
-			poll.Eventually(t, "the next one has it", func() bool {
+			testkit.Eventually(t, "the next one has it", func() bool {
 				var err error
 				other, err = next.TryAcquire(within(t), nil, time.Minute)
 				return err == nil
@@ -267,7 +267,7 @@ func TestLeaseUnderFaults(t *testing.T) {
 			}
 			cluster.Delay(0)
 			for _, path := range []string{"/given-up", "/short"} {
-				poll.Eventually(t, path+" is gone", func() bool {
+				testkit.Eventually(t, path+" is gone", func() bool {
 					_, there, err := watcher.Exists(within(t), path)
 					return err == nil && !there
 				})
@@ -278,7 +278,7 @@ func TestLeaseUnderFaults(t *testing.T) {
 			c := cluster.Client(t)
 			cluster.Delay(20 * time.Millisecond)
 			defer cluster.Delay(0)
-			poll.Eventually(t, "the answer comes late, and not to a lease that is over", func() bool {
+			testkit.Eventually(t, "the answer comes late, and not to a lease that is over", func() bool {
 				_, stat, err := c.Create(within(t), "/late", nil, client.TTL(10*time.Millisecond), client.IfAbsent())
 				if err != nil {
 					t.Fatal(err)

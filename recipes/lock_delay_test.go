@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -55,7 +55,7 @@ func TestLockDelayHoldsBackAfterALoss(t *testing.T) {
 		if took := time.Since(begin); took < delay*7/8 {
 			t.Errorf("it was free after %v, want %v", took, delay)
 		}
-		poll.Eventually(t, "the lock leaves nothing behind", func() bool {
+		testkit.Eventually(t, "the lock leaves nothing behind", func() bool {
 			_, there, err := watcher.Exists(within(t), "/d/l")
 			return err == nil && !there
 		})
@@ -141,7 +141,7 @@ func TestLocksAreReleasedWhenTheDiskIsLow(t *testing.T) {
 		cluster.Stop(0)
 		config.DiskWatermark = 1 << 60
 		cluster.Run(0)
-		poll.Eventually(t, "the disk is low", func() bool {
+		testkit.Eventually(t, "the disk is low", func() bool {
 			_, _, err := c.Create(within(t), "/x", nil, client.IfAbsent())
 			return errors.Is(err, client.ErrNoSpace)
 		})

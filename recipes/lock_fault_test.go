@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -169,7 +169,7 @@ func TestLockUnderFaults(t *testing.T) {
 				_, err := waiter.Export(exporting)
 				failed <- err
 			}()
-			poll.Eventually(t, "the export has begun", func() bool {
+			testkit.Eventually(t, "the export has begun", func() bool {
 				ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 				defer cancel()
 				_, _, err := waiter.Exists(ctx, "/")
@@ -184,7 +184,7 @@ func TestLockUnderFaults(t *testing.T) {
 				t.Errorf("export: %v", err)
 			}
 			cluster.ReleaseSession(id)
-			poll.Eventually(t, "the place is taken back", func() bool { return countContenders(t, watcher, path) == 1 })
+			testkit.Eventually(t, "the place is taken back", func() bool { return countContenders(t, watcher, path) == 1 })
 			release(t, h)
 		})
 
@@ -201,7 +201,7 @@ func TestLockUnderFaults(t *testing.T) {
 				h, err := recipes.NewLock(successor, path, delay).Acquire(within(t))
 				grants <- grant{0, h, err}
 			})
-			poll.Eventually(t, "in line", func() bool { return countContenders(t, watcher, path) == before+1 })
+			testkit.Eventually(t, "in line", func() bool { return countContenders(t, watcher, path) == before+1 })
 			token, err := old.Export(within(t))
 			if err != nil {
 				t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -48,7 +48,7 @@ func queueUp(t testing.TB, ctx context.Context, watcher *client.Client, path str
 			h, err := l.Acquire(ctx)
 			grants <- grant{i, h, err}
 		})
-		poll.Eventually(t, "in line", func() bool { return countContenders(t, watcher, path) == before+i+1 })
+		testkit.Eventually(t, "in line", func() bool { return countContenders(t, watcher, path) == before+i+1 })
 	}
 	return grants
 }

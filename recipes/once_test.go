@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -205,7 +205,7 @@ func TestOnceRunsAgainIfTheFirstWasCutOff(t *testing.T) {
 				cluster.HoldSession(id)
 				cluster.ExpireSession(id)
 				cluster.ReleaseSession(id)
-				poll.Eventually(t, "the next session", func() bool { return c.Session().ID != id && c.Session().ID != 0 })
+				testkit.Eventually(t, "the next session", func() bool { return c.Session().ID != id && c.Session().ID != 0 })
 			}, recipes.ErrLost},
 			{"lock deleted by a stranger", func(t *testing.T, c *client.Client, root string) {
 				if _, err := next.DeleteTree(within(t), root+"/once/locks/key-k"); err != nil {

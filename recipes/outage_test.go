@@ -16,8 +16,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/checker/tap"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
@@ -124,7 +124,7 @@ func TestAbandonedCallsModel(t *testing.T) {
 // is reachable. Only a release may leave work behind, and no more than a single call would.
 // It counts goroutines, so it must not run in parallel with other tests.
 func TestEveryCallIsDroppedDuringOutage(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	releases := []string{"Release", "Resign", "Leave", "Close"}
 	// The client queues a bounded number of plain writes, and these deletes rely on that.
 	queued := []string{"Client/writes.", "Client/session.", "Registration.Set", "Barrier.Lift", "Delivery.Ack"}

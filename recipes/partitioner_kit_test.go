@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -86,7 +86,7 @@ func (l *ledger) fences() map[string]client.Zxid {
 // settled waits until n partitions are owned, each of the members has some, and nobody else any.
 func (l *ledger) settled(n int, members ...string) {
 	l.t.Helper()
-	poll.Eventually(l.t, fmt.Sprintf("%v own %d partitions", members, n), func() bool {
+	testkit.Eventually(l.t, fmt.Sprintf("%v own %d partitions", members, n), func() bool {
 		sum, all := 0, l.owned()
 		for _, member := range members {
 			sum += len(all[member])
@@ -98,7 +98,7 @@ func (l *ledger) settled(n int, members ...string) {
 // balanced waits until the members own equal shares of n partitions.
 func (l *ledger) balanced(n int, members ...string) {
 	l.t.Helper()
-	poll.Eventually(l.t, fmt.Sprintf("%v own equal shares of %d partitions", members, n), func() bool {
+	testkit.Eventually(l.t, fmt.Sprintf("%v own equal shares of %d partitions", members, n), func() bool {
 		all := l.owned()
 		return !slices.ContainsFunc(members, func(member string) bool { return len(all[member]) != n/len(members) })
 	})

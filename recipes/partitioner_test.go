@@ -13,8 +13,8 @@ import (
 	"github.com/dgryski/go-rendezvous"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -79,7 +79,7 @@ func TestPartitionerBesideMemberThatDoesNotBalance(t *testing.T) {
 	for _, member := range []string{"a", "b", "c"} {
 		works(l, view(t, root), member, partitions)
 	}
-	poll.Eventually(t, "the members own what the older one leaves", func() bool {
+	testkit.Eventually(t, "the members own what the older one leaves", func() bool {
 		got := map[string]string{}
 		for member, names := range l.owned() {
 			for _, name := range names {
@@ -114,7 +114,7 @@ func TestPartitionIsHandedOverByItsOwner(t *testing.T) {
 
 	watcher := view(t, root)
 	var revoked *recipes.Partition
-	poll.Eventually(t, "one is revoked", func() bool {
+	testkit.Eventually(t, "one is revoked", func() bool {
 		for _, p := range all {
 			select {
 			case <-p.Revoked():
@@ -125,7 +125,7 @@ func TestPartitionIsHandedOverByItsOwner(t *testing.T) {
 		return revoked != nil
 	})
 	line := workPath + "/locks/" + "p-orders%2F" + revoked.Name[len("orders/"):]
-	poll.Eventually(t, "the next one is in line", func() bool { return countContenders(t, watcher, line) == 2 })
+	testkit.Eventually(t, "the next one is in line", func() bool { return countContenders(t, watcher, line) == 2 })
 	if err := revoked.Err(); err != nil {
 		t.Errorf("it is still owned: %v", err)
 	}
@@ -154,7 +154,7 @@ func TestPartitionsThatAreNotTakenGoBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	watcher := view(t, root)
-	poll.Eventually(t, "all are locked", func() bool {
+	testkit.Eventually(t, "all are locked", func() bool {
 		names, _, err := watcher.Children(within(t), workPath+"/locks")
 		return err == nil && len(names) == 8
 	})
@@ -377,7 +377,7 @@ func TestPartitionsOfAMemberWhoseNameIsTaken(t *testing.T) {
 		must(t, err)
 		p := <-second.C()
 		cluster.ReleaseSession(id)
-		poll.Eventually(t, "renewed", func() bool { return comesBack.Session().Renewals == 1 })
+		testkit.Eventually(t, "renewed", func() bool { return comesBack.Session().Renewals == 1 })
 		must(t, lost.Release(within(t)))
 		_, _, err = watcher.Create(within(t), workPath+"/members/other", nil) // somebody comes and goes: everybody looks
 		must(t, err)
@@ -399,7 +399,7 @@ func TestPartitionsOfAMemberWhoseNameIsTaken(t *testing.T) {
 		for own := range first.C() {
 			must(t, own.Release(within(t)))
 		}
-		poll.Eventually(t, "nothing is watched", func() bool { return cluster.Server(0).Status().Watches == 0 })
+		testkit.Eventually(t, "nothing is watched", func() bool { return cluster.Server(0).Status().Watches == 0 })
 		quit(t, first)
 		abandon(t, second)
 	})
@@ -422,7 +422,7 @@ func TestPartitionerUnderFaults(t *testing.T) {
 
 		l.kill("a")
 		cluster.ExpireSession(clients["a"].Session().ID) // comes back as another session
-		poll.Eventually(t, "renewed", func() bool { return clients["a"].Session().Renewals == 1 })
+		testkit.Eventually(t, "renewed", func() bool { return clients["a"].Session().Renewals == 1 })
 		l.settled(n, members...)
 		l.kill("")
 

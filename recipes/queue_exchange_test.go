@@ -12,9 +12,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -135,7 +134,7 @@ func TestConsumeAcksWhileItWaitsForJobs(t *testing.T) {
 }
 
 func TestWaitingWorkersAddNoCost(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	cost := func(waiting int) (requests float64) {
 		synctest.Test(t, func(t *testing.T) {
 			const jobs = 200
@@ -154,7 +153,7 @@ func TestWaitingWorkersAddNoCost(t *testing.T) {
 			for range waiting {
 				defer consume(t, q, recipes.WorkerOptions{}, func(context.Context, *recipes.Delivery) error { return nil })()
 			}
-			poll.Eventually(t, "the workers to wait", func() bool {
+			testkit.Eventually(t, "the workers to wait", func() bool {
 				n, err := q.Consumers(t.Context())
 				return err == nil && n == int64(waiting)
 			})

@@ -13,8 +13,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -29,7 +29,7 @@ func itemsOf(t *testing.T, q *recipes.Queue) (items []recipes.ItemInfo) {
 
 func awaitFailed(t *testing.T, q *recipes.Queue, want int) (failed []recipes.ItemInfo) {
 	t.Helper()
-	poll.Eventually(t, fmt.Sprint(want, " failed jobs"), func() bool {
+	testkit.Eventually(t, fmt.Sprint(want, " failed jobs"), func() bool {
 		failed = nil
 		for item, err := range q.Failed(t.Context()) {
 			must(t, err)

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -199,7 +199,7 @@ func TestQueueTakeWaits(t *testing.T) {
 			d, err := q.Take(c)
 			deliveries <- taken{i, d, err}
 		})
-		poll.Eventually(t, "in line", func() bool { return countContenders(t, watcher, "/q/consumers") == i+1 })
+		testkit.Eventually(t, "in line", func() bool { return countContenders(t, watcher, "/q/consumers") == i+1 })
 	}
 	put(t, producer, "a")
 	first := <-deliveries
@@ -216,7 +216,7 @@ func TestQueueTakeWaits(t *testing.T) {
 		t.Fatalf("%d, %v", last.who, last.err)
 	}
 	ack(t, last.d)
-	poll.Eventually(t, "nobody is in line", func() bool { return countContenders(t, watcher, "/q/consumers") == 0 })
+	testkit.Eventually(t, "nobody is in line", func() bool { return countContenders(t, watcher, "/q/consumers") == 0 })
 }
 
 // TestQueueLosesNothingAndDoesNothingTwice: producers and consumers whose sessions die at random; what an item causes, in the
@@ -312,7 +312,7 @@ func TestQueueSkipsDeadIdleConsumers(t *testing.T) {
 		createSequential(t, c, path+"/consumers/take-")
 		q, taken := recipes.NewQueue(c, path), make(chan error, 1)
 		go func() { taken <- errorOf(q.Take(ctx)) }()
-		poll.Eventually(t, "the consumer waits", func() bool {
+		testkit.Eventually(t, "the consumer waits", func() bool {
 			stat, _, _ := c.Exists(ctx, path+"/consumers")
 			return stat.NumChildren == 3
 		})
@@ -332,7 +332,7 @@ func TestQueueSkipsManyDeadIdleConsumersWithinASecond(t *testing.T) {
 		for range live {
 			go func() { taken <- errorOf(q.Take(ctx)) }()
 		}
-		poll.Eventually(t, "the consumers wait", func() bool {
+		testkit.Eventually(t, "the consumers wait", func() bool {
 			n, _ := q.Consumers(ctx)
 			return n == dead+live
 		})

@@ -15,8 +15,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -36,7 +36,7 @@ func consume(t *testing.T, q *recipes.Queue, options recipes.WorkerOptions, hand
 
 func awaitLen(t *testing.T, q *recipes.Queue, want int64) {
 	t.Helper()
-	poll.Eventually(t, "a queue length of "+strconv.FormatInt(want, 10), func() bool {
+	testkit.Eventually(t, "a queue length of "+strconv.FormatInt(want, 10), func() bool {
 		n, err := q.Len(t.Context())
 		return err == nil && n == want
 	})
@@ -235,7 +235,7 @@ func TestConsumeRefundsAtAFullQuotaAndAWriteRate(t *testing.T) {
 			<-ctx.Done()
 			return nil
 		})
-		poll.Eventually(t, "all jobs to run", func() bool { return running.Load() == jobs })
+		testkit.Eventually(t, "all jobs to run", func() bool { return running.Load() == jobs })
 		team.limit(admin.NamespaceSpec{Nodes: 300})
 		fillQuota(team)
 		team.limit(admin.NamespaceSpec{Nodes: 300, Namespace: access.Namespace{WriteRate: 20}})

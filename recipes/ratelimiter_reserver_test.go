@@ -17,8 +17,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -108,7 +108,7 @@ func TestRateLimiterBoundsDebtOfKilledWaiters(t *testing.T) {
 
 // Each call waits for 80 s, so most have no reservation yet.
 func TestRateLimiterIsFairBeyondHorizon(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		const processes, rounds, limit = 40, 5, 0.5
 		counts := d.compete(processes, waitingForTokens(limit, 1, 1), sleeping(processes*rounds/limit*time.Second))

@@ -11,8 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/checker/history"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -265,7 +265,7 @@ func TestRateLimiterMeetsTargets(t *testing.T) {
 		for target, run := range limiterTargets {
 			t.Run(condition+"/"+target, func(t *testing.T) {
 				if condition != "healthy" {
-					slow.Skip(t)
+					testkit.SkipSlow(t)
 				}
 				bubble.Test(t, func(t *testing.T) {
 					ctx, stop := context.WithCancel(t.Context())

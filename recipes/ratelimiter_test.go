@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -43,7 +43,7 @@ func TestRateLimiterKeepsAllBelowTheRate(t *testing.T) {
 				})
 			}
 		}
-		poll.Eventually(t, "enough", func() bool { return taken.Load() > 150 })
+		testkit.Eventually(t, "enough", func() bool { return taken.Load() > 150 })
 		cancel()
 		all.Wait()
 		passed := time.Since(begin).Seconds()
@@ -158,7 +158,7 @@ func TestRateLimiterServesAProcessInOrder(t *testing.T) {
 		first, giveUp := context.WithCancel(t.Context())
 		gone, next := make(chan error), make(chan error)
 		go func() { gone <- l.Wait(first, 10) }()
-		poll.Eventually(t, "somebody who waits", func() bool { // takes one token or two before
+		testkit.Eventually(t, "somebody who waits", func() bool { // takes one token or two before
 			ok, err := l.Allow(within(t), 1)
 			return !ok && err == nil
 		})
@@ -204,7 +204,7 @@ func TestRateLimiterGivesTheNextCallerWhatWasWaitedFor(t *testing.T) {
 					must(t, l.Wait(within(t), 1))
 					ctx, giveUp := context.WithCancel(t.Context())
 					waits := background(func() error { return l.Wait(ctx, 10) })
-					poll.Eventually(t, "somebody who waits", func() bool {
+					testkit.Eventually(t, "somebody who waits", func() bool {
 						ok, err := l.Allow(within(t), 1)
 						return !ok && err == nil
 					})
@@ -227,7 +227,7 @@ func TestRateLimiterForgetsCallersWhoGiveUp(t *testing.T) {
 		must(t, l.Wait(within(t), 1))
 		cluster.HoldSession(c.Session().ID)
 		left := givenUp(t, func(ctx context.Context) { _ = l.Wait(ctx, 1) })
-		poll.Eventually(t, "all but those of the write under way are forgotten", func() bool { return left() < 10 })
+		testkit.Eventually(t, "all but those of the write under way are forgotten", func() bool { return left() < 10 })
 		cluster.ReleaseSession(c.Session().ID)
 	})
 }
@@ -277,7 +277,7 @@ func TestRateLimiterRefillsForShortLivedProcesses(t *testing.T) {
 	onLimiterServer(t, func(t *testing.T) {
 		c, path := dial(t), tree(t)
 		for range 3 {
-			poll.Eventually(t, "a token for a new limiter", func() bool {
+			testkit.Eventually(t, "a token for a new limiter", func() bool {
 				ok, err := recipes.NewRateLimiter(c, path, 10, 1).Allow(t.Context(), 1)
 				must(t, err)
 				return ok

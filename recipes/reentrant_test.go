@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -146,7 +146,7 @@ func TestReentrantLockGivesUp(t *testing.T) {
 	if _, err := l.TryAcquire(within(t)); !errors.Is(err, recipes.ErrHeld) {
 		t.Error(err)
 	}
-	poll.Eventually(t, "only the holder is left", func() bool { return countContenders(t, watcher, path) == 1 })
+	testkit.Eventually(t, "only the holder is left", func() bool { return countContenders(t, watcher, path) == 1 })
 	release(t, h)
 	leave(t, enterLock(t, l, within(t)))
 }

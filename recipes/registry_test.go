@@ -13,8 +13,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -45,7 +45,7 @@ func health(t *testing.T, r *recipes.Registry, id string) string {
 
 func sees(t *testing.T, r *recipes.Registry, id, want string) {
 	t.Helper()
-	poll.Eventually(t, fmt.Sprintf("%s is %q", id, want), func() bool { return health(t, r, id) == want })
+	testkit.Eventually(t, fmt.Sprintf("%s is %q", id, want), func() bool { return health(t, r, id) == want })
 }
 
 func TestRegistryTellsWhoIsThere(t *testing.T) {
@@ -124,7 +124,7 @@ func TestInstanceIsCriticalWithoutSignsOfLife(t *testing.T) {
 		if h, note := i.Health(); h != recipes.HealthCritical || note == "" {
 			t.Errorf("%s %s", h, note)
 		}
-		poll.Eventually(t, "passing", func() bool {
+		testkit.Eventually(t, "passing", func() bool {
 			i.Pass()
 			return health(t, other, "a") == "passing"
 		})
@@ -193,7 +193,7 @@ func TestRegistryHasAnIDOnce(t *testing.T) {
 	must(t, first.Close(within(t)))
 	must(t, register(t, r, "a").Err())
 	must(t, c.Delete(within(t), "/s/web/a"))
-	poll.Eventually(t, "registered again after it was lost", func() bool {
+	testkit.Eventually(t, "registered again after it was lost", func() bool {
 		_, err := r.Register(within(t), again)
 		if err != nil && !errors.Is(err, client.ErrNodeExists) {
 			t.Fatal(err)
@@ -237,7 +237,7 @@ func TestInstanceThatSomebodyDeletes(t *testing.T) {
 	if err := c.Delete(within(t), "/s/web/a"); err != nil {
 		t.Fatal(err)
 	}
-	poll.Eventually(t, "lost", func() bool { state, _ := i.State(); return state == client.RegistrationLost })
+	testkit.Eventually(t, "lost", func() bool { state, _ := i.State(); return state == client.RegistrationLost })
 	if err := i.Err(); !errors.Is(err, client.ErrNoNode) {
 		t.Error(err)
 	}
@@ -339,7 +339,7 @@ func TestInstanceEndsWithItsClient(t *testing.T) {
 		c := cluster.Client(t, unrenewed)
 		i := register(t, recipes.NewRegistry(c, "/s"), "a", recipes.WithTTL(time.Minute))
 		cluster.ExpireSession(c.Session().ID)
-		poll.Eventually(t, "lost", func() bool { state, _ := i.State(); return state == client.RegistrationLost })
+		testkit.Eventually(t, "lost", func() bool { state, _ := i.State(); return state == client.RegistrationLost })
 		if err := i.Err(); !errors.Is(err, client.ErrSessionExpired) {
 			t.Error(err)
 		}
@@ -365,7 +365,7 @@ func TestInstanceTurnsCriticalAtAQuota(t *testing.T) {
 		}
 		instance.Fail("no database")
 		must(t, record.SetHealth(ctx, recipes.HealthCritical, "no database", c.Multi))
-		poll.Eventually(t, "both instances are critical", func() bool {
+		testkit.Eventually(t, "both instances are critical", func() bool {
 			found, _ := registry.Lookup(ctx, "web")
 			return len(found) == 2 && found[0].Health == recipes.HealthCritical
 		})

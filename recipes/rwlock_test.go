@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -24,7 +24,7 @@ func waitFor(t testing.TB, watcher *client.Client, path string, ask func(context
 		h, err := ask(ctx)
 		grants <- grant{hold: h, err: err}
 	})
-	poll.Eventually(t, "in line", func() bool { return countContenders(t, watcher, path) > before })
+	testkit.Eventually(t, "in line", func() bool { return countContenders(t, watcher, path) > before })
 	return grants
 }
 

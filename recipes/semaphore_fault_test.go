@@ -7,9 +7,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -53,7 +52,7 @@ func contests() []contest {
 // TestSharedHoldsUnderFaults: what each fault means for who has something and for who waits for it, be it a lock with readers
 // and writers or a semaphore. Package process has tests in which processes are killed and stopped.
 func TestSharedHoldsUnderFaults(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3)
 		watcher := cluster.Client(t)
@@ -143,7 +142,7 @@ func TestSharedHoldsUnderFaults(t *testing.T) {
 					}
 					cancel()
 				}
-				poll.Eventually(t, "only those who wait are left", func() bool { return countContenders(t, watcher, m.path+m.line) == before })
+				testkit.Eventually(t, "only those who wait are left", func() bool { return countContenders(t, watcher, m.path+m.line) == before })
 				release(t, m.hold)
 				gains(t, m)
 

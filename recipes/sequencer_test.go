@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -93,7 +93,7 @@ func TestSequencerGivesOutEachNumberOnceWhateverBreaks(t *testing.T) {
 		leader := cluster.Leader()
 		cluster.Partition([]int{leader}, []int{(leader + 1) % 3, (leader + 2) % 3})
 		cluster.CutClients((leader + 1) % 3)
-		poll.Eventually(t, "another leader", func() bool { return cluster.Leader() != leader })
+		testkit.Eventually(t, "another leader", func() bool { return cluster.Leader() != leader })
 		cluster.Heal()
 		<-over
 	})

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -303,7 +303,7 @@ func TestTwoPhaseUnderFaults(t *testing.T) {
 		begun(t, tp, "2")
 		deleted := background(func() error { _, err := tp.Await(within(t), "2"); return err })
 		deciding := background(func() error { _, err := tp.Decide(within(t), "2"); return err })
-		poll.Eventually(t, "begun", func() bool { p, err := tp.Pending(within(t), "north"); return err == nil && len(p) == 2 })
+		testkit.Eventually(t, "begun", func() bool { p, err := tp.Pending(within(t), "north"); return err == nil && len(p) == 2 })
 		if _, err := participant.DeleteTree(within(t), twoPhasePath); err != nil {
 			t.Fatal(err)
 		}

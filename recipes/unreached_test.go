@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -49,7 +49,7 @@ func TestATimeoutDuringAnOutageSaysSo(t *testing.T) {
 		}
 
 		cluster.RefuseClients(0)
-		poll.Eventually(t, "suspended", func() bool { s, _ := c.State(); return s == client.Suspended && c.Err() != nil })
+		testkit.Eventually(t, "suspended", func() bool { s, _ := c.State(); return s == client.Suspended && c.Err() != nil })
 		for name, wait := range waits {
 			bubble.Step(t, name, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)

@@ -11,8 +11,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -76,7 +76,7 @@ func TestCacheStopsAtUnreadableNodeUnlessSkipping(t *testing.T) {
 		defer skipping.Close()
 		_, stat, err := root.Create(ctx, "/secret", nil, client.WithACL(access.Creator()))
 		must(t, err)
-		poll.Eventually(t, "the cache stops", func() bool { return errors.Is(strict.Err(), client.ErrNoAuth) })
+		testkit.Eventually(t, "the cache stops", func() bool { return errors.Is(strict.Err(), client.ErrNoAuth) })
 		must(t, skipping.Wait(ctx, stat.Czxid))
 		must(t, skipping.Err())
 
@@ -135,6 +135,6 @@ func TestWatchersFailWhenANodeIsHidden(t *testing.T) {
 		if !errors.Is(terms.Err(), client.ErrNoAuth) {
 			t.Error(terms.Err())
 		}
-		poll.Eventually(t, "the group watch fails", func() bool { return errors.Is(members.Err(), client.ErrNoAuth) })
+		testkit.Eventually(t, "the group watch fails", func() bool { return errors.Is(members.Err(), client.ErrNoAuth) })
 	})
 }

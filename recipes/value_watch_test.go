@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -100,7 +100,7 @@ func TestValueWatchGoesOnInTheNextSession(t *testing.T) {
 		if err := other.KillSession(within(t), mortal.Session().ID); err != nil {
 			t.Fatal(err)
 		}
-		poll.Eventually(t, "the end", func() bool { return errors.Is(ends.Err(), client.ErrSessionExpired) })
+		testkit.Eventually(t, "the end", func() bool { return errors.Is(ends.Err(), client.ErrSessionExpired) })
 		_, changed := ends.State()
 		done(t, "the end", changed)
 	})

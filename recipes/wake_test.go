@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -114,7 +114,7 @@ func TestAReleaseWakesOne(t *testing.T) {
 							t.Error(err)
 						}
 					})
-					poll.Eventually(t, "in line", func() bool { return countContenders(t, watcher, kind.line) == before+1 })
+					testkit.Eventually(t, "in line", func() bool { return countContenders(t, watcher, kind.line) == before+1 })
 				}
 				sync := func() {
 					for _, c := range clients {

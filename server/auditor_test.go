@@ -10,9 +10,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -108,14 +108,14 @@ func TestNobodyIsServedWithoutARequiredAuditLog(t *testing.T) {
 		}
 		first.ask(create("/first"))
 		served := func() bool { return !s.conns.unaudited.Load() }
-		poll.Eventually(t, "the server notices that there is no directory", func() bool { return !served() })
+		testkit.Eventually(t, "the server notices that there is no directory", func() bool { return !served() })
 		if w := turnedAway(connect(t, s)); w.Code != wire.CodeBusy || !strings.Contains(w.Detail, "audit log") || s.IsReady() {
 			t.Errorf("without a directory: %v %s; ready: %v", w.Code, w.Detail, s.IsReady())
 		}
 		if err := os.Mkdir(dir, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		poll.Eventually(t, "the server notices the directory", served)
+		testkit.Eventually(t, "the server notices the directory", served)
 		p := open(t, s)
 		if err := os.RemoveAll(dir); err != nil {
 			t.Fatal(err)

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -47,7 +47,7 @@ func TestPostponedEventsPrecedeWhatFollowsThem(t *testing.T) {
 		}
 		resume := suspendTurns(s)
 		writer.ask(wire.Request{Kind: wire.Multi, Ops: []znode.Op{{Kind: znode.OpDeleteTree, Path: "/big"}}})
-		poll.Eventually(t, "events are postponed", func() bool { return s.watches.backlog.weight.Load() > 0 })
+		testkit.Eventually(t, "events are postponed", func() bool { return s.watches.backlog.weight.Load() > 0 })
 		reader.ask(get("/", wire.Session, false))
 		pinger.ask(wire.Request{Kind: wire.Ping})
 		pong := eventsBefore(pinger, promptEventsMax/watchers)

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -24,7 +24,7 @@ func TestWatchLimitPerConnectionIsReportedAndReloadable(t *testing.T) {
 		if want := `coxswain_refused_total{limit="watches_per_connection"} 1`; !strings.Contains(metrics.String(), want) {
 			t.Errorf("the metrics lack %s", want)
 		}
-		poll.Eventually(t, "the problem is raised", func() bool {
+		testkit.Eventually(t, "the problem is raised", func() bool {
 			_, raised := s.problems.Has(health.LimitReached, s.config.ID)
 			return raised
 		})

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -48,7 +48,7 @@ func TestOverloadShedsConnectionsThenWrites(t *testing.T) {
 		idle := open(t, s)
 		inFlight := func(n int64) {
 			t.Helper()
-			poll.Eventually(t, fmt.Sprintf("%d requests in flight", n), func() bool { now, _ := s.work.InFlight(); return now == n })
+			testkit.Eventually(t, fmt.Sprintf("%d requests in flight", n), func() bool { now, _ := s.work.InFlight(); return now == n })
 		}
 		<-slow.gate // from now on nothing is committed
 		for i := range 10 {
@@ -209,7 +209,7 @@ func TestConnectionsPerAddress(t *testing.T) {
 			t.Errorf("%d connections per address", most)
 		}
 		first.socket.Close()
-		poll.Eventually(t, "the connection is forgotten", func() bool { return s.conns.count() == 5 })
+		testkit.Eventually(t, "the connection is forgotten", func() bool { return s.conns.count() == 5 })
 		open(t, s)
 	})
 }
@@ -241,9 +241,9 @@ func TestConnectionsAndSessionsPerUser(t *testing.T) {
 		again := login
 		again.SessionID, again.Password, again.Attempt = first.welcome.SessionID, first.welcome.Password, 2
 		try(again, wire.CodeOK, "").socket.Close()
-		poll.Eventually(t, "one connection is left", func() bool { return s.Status().ConnectionsPerUser == 1 })
+		testkit.Eventually(t, "one connection is left", func() bool { return s.Status().ConnectionsPerUser == 1 })
 		try(login, wire.CodeOK, "").socket.Close()
-		poll.Eventually(t, "one connection is left", func() bool { return s.Status().ConnectionsPerUser == 1 })
+		testkit.Eventually(t, "one connection is left", func() bool { return s.Status().ConnectionsPerUser == 1 })
 		try(login, wire.CodeTooMany, "user root has 3 sessions in the cluster, and the limit is 3 (--max-sessions-per-user): close one first")
 	})
 }
@@ -267,7 +267,7 @@ func TestWatchesOfAllConnections(t *testing.T) {
 			}
 		}
 		p.socket.Close()
-		poll.Eventually(t, "the watches are gone", func() bool { return s.Status().Watches == 0 })
+		testkit.Eventually(t, "the watches are gone", func() bool { return s.Status().Watches == 0 })
 		q.ask(get("/", wire.Session, true))
 		q.want("4 OK")
 		var metrics strings.Builder

@@ -10,9 +10,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -49,7 +48,7 @@ func TestWatchersShareEvents(t *testing.T) {
 }
 
 func TestBudgetEvictsOnlyClientsThatStopReading(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t, withSmallMemory)
 		prompt := openBig(t, s)
@@ -60,7 +59,7 @@ func TestBudgetEvictsOnlyClientsThatStopReading(t *testing.T) {
 			deaf = append(deaf, s.conns.bound(p.welcome.SessionID))
 			p.pipeline(0, slices.Repeat([]wire.Request{list}, 6)...)
 		}
-		poll.Eventually(t, "clients are evicted", func() bool {
+		testkit.Eventually(t, "clients are evicted", func() bool {
 			prompt.done(set("/"))
 			if f := prompt.done(list); len(f.Result) < znode.MaxDataBytes {
 				t.Fatalf("a list of %d bytes", len(f.Result))

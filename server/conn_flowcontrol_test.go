@@ -11,9 +11,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/metric"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -182,7 +182,7 @@ func TestOverfullBacklogCostsOnlyTheSlowestWatcher(t *testing.T) {
 }
 
 func TestOverfullBacklogIsNotCopiedForEveryWatcher(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t, withLimitedSockets, withSmallMemory)
 		writer := open(t, s)
@@ -206,7 +206,7 @@ func TestOverfullBacklogIsNotCopiedForEveryWatcher(t *testing.T) {
 }
 
 func TestPostponedEventsRetainNoValuesThatNobodyWatches(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t, withLimitedSockets, withSmallMemory)
 		writer, p := open(t, s), open(t, s)

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -177,7 +177,7 @@ func TestLargeKeyedRetrySurvivesLostResponse(t *testing.T) {
 }
 
 func TestLargeWritesDelaySmallOnesBriefly(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for _, megabits := range []int64{4, 20} {
 		t.Run(fmt.Sprint(megabits, " Mbit"), func(t *testing.T) { testSteadyLargeWrites(t, megabits) })
 	}

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/base/metric"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -106,7 +106,7 @@ func TestAPanicEndsOneConnection(t *testing.T) {
 				p.t = t
 				test.panics(p)
 				p.want(test.told...)
-				poll.Eventually(t, "it is forgotten", func() bool { return s.conns.count() == 1 })
+				testkit.Eventually(t, "it is forgotten", func() bool { return s.conns.count() == 1 })
 				if n := s.counters[metric.ConnectionPanics].Load(); n != uint64(i+1) {
 					t.Errorf("%d panics counted, want %d", n, i+1)
 				}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -45,7 +45,7 @@ func TestReadsBehindOwnLargeWrite(t *testing.T) {
 		log.stall() // nothing is applied before all of it has come, or as much of it as is read
 		p.pipeline(1, requests...)
 		c := theConn(s)
-		poll.Eventually(t, "the reads are queued", func() bool {
+		testkit.Eventually(t, "the reads are queued", func() bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			return c.queue.reads > 10

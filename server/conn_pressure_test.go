@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -48,12 +48,12 @@ func TestClientThatDiesUnreadIsForgotten(t *testing.T) {
 		p.ask(get("/big", wire.Session, false))
 	}
 	c := theConn(s)
-	poll.Eventually(t, "the reader is held back", c.backpressured.Load)
+	testkit.Eventually(t, "the reader is held back", c.backpressured.Load)
 	if err := p.socket.(*net.TCPConn).SetLinger(0); err != nil {
 		t.Fatal(err)
 	}
 	p.socket.Close()
-	poll.Eventually(t, "the connection is forgotten", func() bool { return s.conns.count() == 0 })
+	testkit.Eventually(t, "the connection is forgotten", func() bool { return s.conns.count() == 0 })
 }
 
 // TestOnlyPingsOvertake: whatever is asked is answered in turn, also what needs no log and what is refused.
@@ -155,7 +155,7 @@ func TestPingsOfADeafClient(t *testing.T) {
 				t.Fatalf("%d bytes wait for a client that does not read", n)
 			}
 		}
-		poll.Eventually(t, "the reader is held back with much to say", func() bool {
+		testkit.Eventually(t, "the reader is held back with much to say", func() bool {
 			small()
 			return c.backpressured.Load() && waiting(c) >= outHighBytes
 		})
@@ -189,7 +189,7 @@ func TestDrainWithADeafClient(t *testing.T) {
 			p.ask(get("/big", wire.Session, false))
 		}
 		c := theConn(s)
-		poll.Eventually(t, "replies wait for the client", func() bool { return waiting(c) >= outHighBytes })
+		testkit.Eventually(t, "replies wait for the client", func() bool { return waiting(c) >= outHighBytes })
 		start := time.Now()
 		if err := s.Drain(t.Context()); err != nil {
 			t.Log(err) // it may not have been in time; then it is cut off

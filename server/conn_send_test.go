@@ -12,8 +12,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/internal/service/measure"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
@@ -267,7 +267,7 @@ func TestAnswersDoNotWaitForTheLog(t *testing.T) {
 		q.ask(create("/b", make([]byte, znode.MaxDataBytes)...))
 		q.ask(create("/c", make([]byte, znode.MaxDataBytes)...))
 		q.ask(create("/d", make([]byte, znode.MaxDataBytes)...))
-		poll.Eventually(t, "the open batch is full", func() bool {
+		testkit.Eventually(t, "the open batch is full", func() bool {
 			b := openBatch(s)
 			return b.Commands.Bytes() >= proposer.BatchBytesMax
 		})

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/service/measure"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -13,7 +13,7 @@ import (
 func openStale(t testing.TB, s *Server) *peer {
 	t.Helper()
 	// Until then, an empty server rejects stale readers, even if it is ready.
-	poll.Eventually(t, "the server has data or knows its age", func() bool {
+	testkit.Eventually(t, "the server has data or knows its age", func() bool {
 		return s.replica.zxid() != 0 || s.freshness.ageMS() != wire.AgeUnknown
 	})
 	p := connect(t, s)

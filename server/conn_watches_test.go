@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -180,7 +179,7 @@ func TestLongReplay(t *testing.T) {
 		p.ask(spec)
 		p.ask(create("/b")) // may be proposed only when the watch is in place
 		c := s.conns.bound(p.welcome.SessionID)
-		poll.Eventually(t, "the replay has stopped for want of room", func() bool {
+		testkit.Eventually(t, "the replay has stopped for want of room", func() bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			return c.replay != nil && c.needsResume
@@ -339,7 +338,7 @@ func TestSessionsAreListed(t *testing.T) {
 // TestSlowConsumerIsCutOffAndResumes: a client that does not take its events is told so and disconnected, when too much
 // waits for it; nothing of what it has missed is skipped when it comes back. Others are not held up meanwhile.
 func TestSlowConsumerIsCutOffAndResumes(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		s := startOne(t)
 		writer, slow := openBig(t, s), open(t, s)

@@ -11,9 +11,9 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/internal/base/metric"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/internal/connlimit"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -56,7 +56,7 @@ func TestTheSilentMakeRoom(t *testing.T) {
 		for _, p := range excess {
 			p.socket.Close()
 		}
-		poll.Eventually(t, "those that made room are forgotten", func() bool { return s.conns.count() == places })
+		testkit.Eventually(t, "those that made room are forgotten", func() bool { return s.conns.count() == places })
 		if w := turnedAway(connect(t, s)); w.Code != wire.CodeBusy {
 			t.Errorf("one too many was told %s, want Busy", w.Code.Name())
 		}
@@ -69,7 +69,7 @@ func TestTheSilentMakeRoom(t *testing.T) {
 		}
 		s.conns.mu.Unlock()
 		honest[0].socket.Close()
-		poll.Eventually(t, "a place is free", func() bool { return s.conns.count() < places })
+		testkit.Eventually(t, "a place is free", func() bool { return s.conns.count() < places })
 		open(t, s)
 	})
 }

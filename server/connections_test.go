@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/internal/connlimit"
 	"github.com/coxswain-io/coxswain/server/internal/etcdpeers"
 	"github.com/coxswain-io/coxswain/session"
@@ -206,7 +206,7 @@ func TestSessionReturnsAtEveryConnectionLimit(t *testing.T) {
 				if w := p.hello(h); w.Code != want {
 					t.Fatalf("got %s %q, want %s", w.Code.Name(), w.Detail, want.Name())
 				}
-				poll.Eventually(t, "the other connections are closed", func() bool { return s.conns.count() == connections })
+				testkit.Eventually(t, "the other connections are closed", func() bool { return s.conns.count() == connections })
 				return p
 			}
 			fresh := wire.Hello{TimeoutMS: 60_000, User: "root", Secret: "rootpass"}
@@ -224,7 +224,7 @@ func TestSessionReturnsAtEveryConnectionLimit(t *testing.T) {
 			}
 
 			holder.socket.Close()
-			poll.Eventually(t, "the connection is closed", func() bool { return s.conns.count() == 0 })
+			testkit.Eventually(t, "the connection is closed", func() bool { return s.conns.count() == 0 })
 			try(fresh, wire.CodeOK, 1) // takes its place
 			try(again, wire.CodeOK, 2)
 			try(again, wire.CodeOK, 2)

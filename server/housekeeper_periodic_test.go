@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/consensus"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/session"
@@ -108,23 +108,23 @@ func TestWritesTakeNoRoomFromTime(t *testing.T) {
 		p.ask(create("/a"))
 		p.want("1 OK", "2 OK", "3 OK", "4 OK")
 		// Replies precede the end of their entry, which must not be mistaken for the next one below.
-		poll.Eventually(t, "no entry is in flight", func() bool { made, applied := s.Proposals(); return made == applied })
+		testkit.Eventually(t, "no entry is in flight", func() bool { made, applied := s.Proposals(); return made == applied })
 		widenWindow(s)
 		before := s.Status()
 
 		<-slow.gate
 		p.ask(create("/b"))
-		poll.Eventually(t, "an entry is on its way", func() bool { made, applied := s.Proposals(); b := openBatch(s); return made > applied && b.Empty() })
+		testkit.Eventually(t, "an entry is on its way", func() bool { made, applied := s.Proposals(); b := openBatch(s); return made > applied && b.Empty() })
 		large := make([]byte, proposer.BatchBytesMax-1024)
 		p.ask(create("/c", large...))
 		p.ask(wire.Request{Kind: wire.Multi, Ops: []znode.Op{
 			{Kind: znode.OpSet, Path: "/a", Data: large}, {Kind: znode.OpSet, Path: "/b", Data: large},
 		}})
-		poll.Eventually(t, "the next entry is full", func() bool { b := openBatch(s); return b.Commands.Bytes() > 2*proposer.BatchBytesMax })
+		testkit.Eventually(t, "the next entry is full", func() bool { b := openBatch(s); return b.Commands.Bytes() > 2*proposer.BatchBytesMax })
 		clock.pass(session.MaxStepMS * time.Millisecond)
 		late := connect(t, s)
 		late.send(wire.AppendHello(nil, &wire.Hello{Version: wire.ProtocolVersion, TimeoutMS: sessionMS, Attempt: 1}))
-		poll.Eventually(t, "a Hello waits with the writes", func() bool {
+		testkit.Eventually(t, "a Hello waits with the writes", func() bool {
 			return slices.ContainsFunc(openBatch(s).Waiters, func(w waiter) bool { return w.hello })
 		})
 		slow.gate <- struct{}{}
@@ -187,7 +187,7 @@ func TestClientsWhoComeAgainWithoutAQuorumCostLittle(t *testing.T) {
 				t.Errorf("told %s", w.Code.Name())
 			}
 		}
-		poll.Eventually(t, "both connections have ended", func() bool { return s.conns.count() == 0 })
+		testkit.Eventually(t, "both connections have ended", func() bool { return s.conns.count() == 0 })
 		b := openBatch(s)
 		if len(b.Waiters) == 0 {
 			t.Fatal("no Hello waits")
@@ -213,7 +213,7 @@ func TestClientsWhoComeAgainWithoutAQuorumCostLittle(t *testing.T) {
 			if w := connect(t, s).hello(wire.Hello{TimeoutMS: sessionMS, Attempt: 1, LastZxid: 1 << 40}); w.Code != wire.CodeNoQuorum {
 				t.Errorf("told %s", w.Code.Name())
 			}
-			poll.Eventually(t, "the connection has ended", func() bool { return s.conns.count() == 0 })
+			testkit.Eventually(t, "the connection has ended", func() bool { return s.conns.count() == 0 })
 		}
 		if n := len(log.waiting); n != 1 {
 			t.Fatalf("%d wait, at most one may", n)

@@ -13,9 +13,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // diagnosisSettles is the age of a fault by which the servers have also reported its effects.
@@ -70,7 +69,7 @@ func TestStatusNamesTheFaultyServerOrLink(t *testing.T) {
 		for offset, role := range []string{"leader", "follower"} {
 			t.Run(test.name+"/"+role, func(t *testing.T) {
 				if !test.short {
-					slow.Skip(t)
+					testkit.SkipSlow(t)
 				}
 				if test.realTime {
 					t.Parallel()
@@ -87,7 +86,7 @@ func TestStatusNamesTheFaultyServerOrLink(t *testing.T) {
 func (test diagnosisCase) run(t *testing.T, offset int) {
 	c := startFaulty(t, 3)
 	c.Client(t) // its session keeps the log busy
-	poll.Eventually(t, "all links to be measured", func() bool {
+	testkit.Eventually(t, "all links to be measured", func() bool {
 		return !slices.ContainsFunc(c.Server(0).Cluster(t.Context()).Servers, func(s health.Server) bool {
 			return s.Report == nil || len(s.Report.Timing.PeerRTTSeconds) < 2
 		})
@@ -147,7 +146,7 @@ func (c *faultyCluster) awaitStatus(check func(health.Cluster) error) {
 			c.t.Log(mismatch)
 		}
 	}()
-	poll.Eventually(c.t, "the expected status", func() bool {
+	testkit.Eventually(c.t, "the expected status", func() bool {
 		for i := range c.Len() {
 			if c.Server(i) == nil {
 				continue
@@ -163,7 +162,7 @@ func (c *faultyCluster) awaitStatus(check func(health.Cluster) error) {
 }
 
 func TestStatusShowsThatAllDependsOnOneServer(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := startFaulty(t, 5)
 		if err := c.Server(c.Leader()).TransferLeader(t.Context(), 5); err != nil {
@@ -185,7 +184,7 @@ func TestStatusShowsThatAllDependsOnOneServer(t *testing.T) {
 }
 
 func TestStatusReportsNoBrokenLinkForStartsAndRestarts(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := startFaulty(t, 3)
 		c.DelayPeers(125 * time.Millisecond)
@@ -216,7 +215,7 @@ func TestHousekeeperOutlastsHungStatfs(t *testing.T) {
 		session := c.Client(t).Session().ID
 		c.breakOperation(0, dataStatfs)
 		c.HoldSession(session)
-		poll.Eventually(t, "the session to expire", func() bool { return c.Server(0).Status().Sessions == 0 })
+		testkit.Eventually(t, "the session to expire", func() bool { return c.Server(0).Status().Sessions == 0 })
 	})
 }
 
@@ -256,7 +255,7 @@ func TestStatusIgnoresEarlierCallersCancellation(t *testing.T) {
 
 // It runs in real time, because the log store holds a mutex during the hang.
 func TestStatusReportsDiskThatHangsInNewLogFile(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	c := startFaulty(t, 3)
 	leader := c.Leader()
 	victim := (leader + 1) % 3
@@ -268,7 +267,7 @@ func TestStatusReportsDiskThatHangsInNewLogFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	poll.Eventually(t, "the disk is reported", func() bool {
+	testkit.Eventually(t, "the disk is reported", func() bool {
 		return slices.ContainsFunc(c.Server(leader).Cluster(t.Context()).Problems, func(p health.Problem) bool {
 			return p.Code == health.DiskStalled && p.Server == uint64(victim+1)
 		})

@@ -14,9 +14,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
@@ -25,7 +24,7 @@ import (
 
 // The test acts as the mirror, so that it can stop at any step.
 func TestMirrorFailuresAreReported(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		const root = "/secret"
 		c := servertest.StartVirtual(t, 3)
@@ -51,7 +50,7 @@ func TestMirrorFailuresAreReported(t *testing.T) {
 			t.Helper()
 			var cluster health.Cluster
 			var shown string
-			poll.Within(t, 30*time.Second, fmt.Sprintf("the state %s and only the problem %q", state, code), func() bool {
+			testkit.Within(t, 30*time.Second, fmt.Sprintf("the state %s and only the problem %q", state, code), func() bool {
 				cluster = c.Server(0).Cluster(t.Context())
 				var codes health.Code
 				for _, p := range cluster.Problems {
@@ -100,7 +99,7 @@ func TestMirrorFailuresAreReported(t *testing.T) {
 		promote := wire.MirrorCommand{Action: wire.MirrorPromote, SequenceGap: 1}
 		send(promote)
 		expect("promoting", health.PromotionUnfinished)
-		poll.Eventually(t, "the end of the promotion", func() bool {
+		testkit.Eventually(t, "the end of the promotion", func() bool {
 			send(promote)
 			all, err := cl.Mirrors(t.Context(), root)
 			return err == nil && all[0].Phase == wire.MirrorPromoted

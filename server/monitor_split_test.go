@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -15,13 +15,13 @@ func TestServerThatAnotherClusterClaimsRejectsClients(t *testing.T) {
 		s := startOne(t)
 		connected, split := open(t, s), health.Problem{Code: health.ClusterSplit, Server: uint64(s.me)}
 		s.problems.Set(time.Now(), true, split, "")
-		poll.Eventually(t, "the server to stop serving", func() bool { return !s.IsReady() })
+		testkit.Eventually(t, "the server to stop serving", func() bool { return !s.IsReady() })
 		connected.want("goodbye Busy")
 		if w := turnedAway(connect(t, s)); w.Code != wire.CodeBusy {
 			t.Errorf("a new client got %v", w.Code)
 		}
 		s.problems.Set(time.Now(), false, split, "")
-		poll.Eventually(t, "the server to serve again", s.IsReady)
+		testkit.Eventually(t, "the server to serve again", s.IsReady)
 		open(t, s)
 	})
 }

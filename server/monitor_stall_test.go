@@ -9,8 +9,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/consensus"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/internal/lease"
 	"github.com/coxswain-io/coxswain/session"
 )
@@ -32,7 +32,7 @@ func stallChecker(t *testing.T, s *Server, code health.Code) func(stalled bool) 
 	}
 	return func(stalled bool) {
 		t.Helper()
-		poll.Eventually(t, fmt.Sprintf("%s is %t", code, stalled), func() bool {
+		testkit.Eventually(t, fmt.Sprintf("%s is %t", code, stalled), func() bool {
 			m.checkStalls(time.Now())
 			_, reported := m.problems.Has(code, uint64(m.me))
 			return reported == stalled && m.ready() != stalled

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/core/watch"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -121,7 +121,7 @@ func TestIdleServerEndsHistoryExtension(t *testing.T) {
 		if fits() {
 			t.Fatal("the history was not extended")
 		}
-		poll.Eventually(t, "the history has shrunk", fits)
+		testkit.Eventually(t, "the history has shrunk", fits)
 	})
 }
 

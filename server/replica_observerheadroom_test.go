@@ -9,8 +9,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/kv"
 	"github.com/coxswain-io/coxswain/internal/core/state"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -57,7 +57,7 @@ func TestLeakOnFullObserverIsBoundedBesideOtherWrites(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := open(t, s)
-		poll.Eventually(t, "the cluster accepts writes", func() (accepts bool) {
+		testkit.Eventually(t, "the cluster accepts writes", func() (accepts bool) {
 			s.replica.read(func(st *store) { accepts = !st.Sessions().LowDisk() })
 			return accepts
 		})

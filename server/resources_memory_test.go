@@ -8,8 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/service/overload"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -57,7 +57,7 @@ func TestFullObserverStopsOnlyItsOwnWrites(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := open(t, s)
-		poll.Eventually(t, "the cluster accepts writes", func() bool {
+		testkit.Eventually(t, "the cluster accepts writes", func() bool {
 			s.replica.mu.RLock()
 			defer s.replica.mu.RUnlock()
 			return !s.replica.st.Sessions().LowDisk()

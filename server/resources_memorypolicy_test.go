@@ -12,9 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/internal/service/overload"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/internal/redirect"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -53,7 +52,7 @@ func (p *peer) resume(s *Server) (*peer, wire.Welcome) {
 // hangUp closes p's connection and waits until s has noticed.
 func (p *peer) hangUp(s *Server) {
 	p.socket.Close()
-	poll.Eventually(p.t, "the connection is closed", func() bool { return s.conns.bound(p.welcome.SessionID) == nil })
+	testkit.Eventually(p.t, "the connection is closed", func() bool { return s.conns.bound(p.welcome.SessionID) == nil })
 }
 
 func TestMemoryRejectsNewWorkFirst(t *testing.T) {
@@ -258,7 +257,7 @@ func TestClientsCannotKeepWritesStopped(t *testing.T) {
 		for _, path := range []string{"/a", "/b", "/c"} { // or it would be a spike
 			p.done(createMiB(path))
 		}
-		poll.Eventually(t, "memory is low", func() bool { return s.Status().LowMemory })
+		testkit.Eventually(t, "memory is low", func() bool { return s.Status().LowMemory })
 		for data.Load() > 50<<20 {
 			data.Store(data.Load() - 1<<20)
 			time.Sleep(2 * periodicEvery)
@@ -313,7 +312,7 @@ func startWithHeap(t *testing.T, data *atomic.Uint64) *Server {
 }
 
 func TestDataLeavesMemoryForAbsentWatches(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	const batches = 12 // of about 1 MiB; the first 6 MiB do not count against the data
 	for name, c := range map[string]struct {
 		leave func(*Server, *peer)
@@ -372,9 +371,9 @@ func TestWatchesReturnAfterThePoolHasShrunk(t *testing.T) {
 			p.done(existsWatches(fmt.Sprint(i)))
 		}
 		data.Store(78 << 20) // critical, or it would be a spike
-		poll.Eventually(t, "memory is low", func() bool { return s.Status().LowMemory })
+		testkit.Eventually(t, "memory is low", func() bool { return s.Status().LowMemory })
 		p.hangUp(s)
-		poll.Eventually(t, "the watches are gone", func() bool { return s.Status().Watches == 0 })
+		testkit.Eventually(t, "the watches are gone", func() bool { return s.Status().Watches == 0 })
 		p, _ = p.resume(s)
 		for i := range batches {
 			p.done(existsWatches(fmt.Sprint(i)))
@@ -427,7 +426,7 @@ func TestUnchargedClientMemoryCannotStopWrites(t *testing.T) {
 		for _, path := range paths {
 			p.done(wire.Request{Kind: wire.Delete, Ops: []znode.Op{{Kind: znode.OpDelete, Path: path}}})
 		}
-		poll.Eventually(t, "writes resume", func() bool { return s.WritesRefused() == "" })
+		testkit.Eventually(t, "writes resume", func() bool { return s.WritesRefused() == "" })
 	})
 }
 

@@ -16,8 +16,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/kv"
 	etcd "github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 )
 
@@ -58,7 +58,7 @@ func TestWithdrawnWriteIsAudited(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "audit")
 		s, log := startSlowLog(t, 0, withZooKeeper, func(c *Config) { c.AuditLog = file })
 		hangUpAfter(t, s, log, hangUpGrace*2, createA)
-		poll.Eventually(t, "the write has a record", func() bool {
+		testkit.Eventually(t, "the write has a record", func() bool {
 			text, _ := os.ReadFile(file) // it may not exist yet
 			return strings.Contains(string(text), `"path":"/a","result":"Forgotten"`)
 		})

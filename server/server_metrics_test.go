@@ -20,10 +20,10 @@ import (
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -183,7 +183,7 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("one watch too many: %v", err)
 		}
 		var after map[string]string
-		poll.Eventually(t, "the servers notice that they are short of disk space", func() bool {
+		testkit.Eventually(t, "the servers notice that they are short of disk space", func() bool {
 			after = scrape(t, c)
 			return strings.Contains(after["coxswain_low_disk"], " 1")
 		})

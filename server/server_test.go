@@ -16,12 +16,11 @@ import (
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/service/overload"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/support/nosync"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -152,7 +151,7 @@ func TestEventComesBeforeItsChangeIsSeen(t *testing.T) {
 
 // Who compares the servers by the index that they have applied finds equal states.
 func TestTheDigestBelongsToTheAppliedIndex(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	s := startOne(t, overTCP(t))
 	writer := open(t, s)
 	writer.ask(create("/n"))
@@ -356,7 +355,7 @@ func TestDiskWatermark(t *testing.T) {
 		p.want("1 OK")
 		until := func(want string, r wire.Request) {
 			t.Helper()
-			poll.Eventually(t, want, func() bool {
+			testkit.Eventually(t, want, func() bool {
 				p.ask(r)
 				_, result, _ := strings.Cut(p.next(), " ")
 				return result == want
@@ -395,7 +394,7 @@ func TestRoomIsNotLackedElsewhere(t *testing.T) {
 		for range 10 {
 			free.Store(1)
 			s.resources.measureDisk()
-			poll.Eventually(t, "the cluster knows it", func() bool {
+			testkit.Eventually(t, "the cluster knows it", func() bool {
 				s.replica.mu.RLock()
 				defer s.replica.mu.RUnlock()
 				return s.replica.st.Sessions().LowDisk()
@@ -422,7 +421,7 @@ func TestMemoryLimit(t *testing.T) {
 		})
 		p := open(t, s)
 		live.Store(179<<20 + 64<<10) // the data fills the rest
-		poll.Eventually(t, "the first look", func() bool { return s.Status().MemoryUsed > 178<<20 })
+		testkit.Eventually(t, "the first look", func() bool { return s.Status().MemoryUsed > 178<<20 })
 		var paths []string
 		for i := range 21 {
 			paths = append(paths, fmt.Sprint("/", i))
@@ -434,7 +433,7 @@ func TestMemoryLimit(t *testing.T) {
 			}
 		}
 		live.Store(200<<20 + 64<<10)
-		poll.Eventually(t, "low memory", func() bool { st := s.Status(); return st.LowMemory && st.MemoryUsed > 200<<20 && !st.LowDisk })
+		testkit.Eventually(t, "low memory", func() bool { st := s.Status(); return st.LowMemory && st.MemoryUsed > 200<<20 && !st.LowDisk })
 		const why = "server 1 has 200 MiB in memory, more than the 200 MiB that --memory-limit (300 MiB) leaves for data"
 		if got := s.Status().WritesRefused; got != why {
 			t.Errorf("the status says %q, want %q", got, why)
@@ -443,17 +442,17 @@ func TestMemoryLimit(t *testing.T) {
 			p.ask(createNext())
 			return strings.HasSuffix(p.next(), " NoSpace /n-")
 		}
-		poll.Eventually(t, "a refused write", refused)
+		testkit.Eventually(t, "a refused write", refused)
 		if p := s.Status().Problems; len(p) != 1 || p[0].Code != health.MemoryFull || !strings.Contains(p[0].What, why) {
 			t.Errorf("what is wrong with the server: %+v", p)
 		}
 		remove(paths[:19]) // more than a tenth below the limit would be 180 MiB
-		poll.Eventually(t, "the next look", func() bool { return s.Status().MemoryUsed <= 182<<20 })
+		testkit.Eventually(t, "the next look", func() bool { return s.Status().MemoryUsed <= 182<<20 })
 		if !refused() {
 			t.Error("a write was accepted with less than a tenth of the memory free")
 		}
 		remove(paths[19:])
-		poll.Eventually(t, "room again", func() bool { return !refused() })
+		testkit.Eventually(t, "room again", func() bool { return !refused() })
 		if st := s.Status(); st.WritesRefused != "" || len(st.Problems) > 0 {
 			t.Errorf("with room again the status says %q and %+v", st.WritesRefused, st.Problems)
 		}

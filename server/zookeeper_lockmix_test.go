@@ -8,8 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -24,7 +24,7 @@ func TestRejectedLockMixIsReportedWithRemedy(t *testing.T) {
 		if err != nil || reply.Code != jute.CodeBadArguments {
 			t.Fatalf("got %+v, %v", reply, err)
 		}
-		poll.Eventually(t, "the problem", func() bool {
+		testkit.Eventually(t, "the problem", func() bool {
 			status, err := client.Health(t.Context(), client.Config{Servers: h.cluster.Addrs(), DialContext: h.cluster.DialContext})
 			return err == nil && slices.ContainsFunc(status.Problems, func(p health.Problem) bool {
 				return p.Code == health.UnsafeLockMix && strings.Contains(p.Do, "--compatible kazoo")

@@ -13,10 +13,10 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/support/saslclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/znode"
@@ -149,7 +149,7 @@ func (h *holder) run(d time.Duration) bool {
 }
 
 func TestLostLoginEndsZooKeeperSession(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	token := func(h *holder) { h.addToken("t", time.Hour) }
 	sasl := func(h *holder) { h.sasl = "first" }
@@ -195,7 +195,7 @@ func TestLostLoginEndsZooKeeperSession(t *testing.T) {
 }
 
 func TestZooKeeperSessionSurvivesWithValidCredentials(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	for name, change := range map[string]func(*holder){
 		"new token before the revocation": func(h *holder) {
@@ -267,7 +267,7 @@ func TestLaggingServerDoesNotExpireSessionThatLoggedInAgain(t *testing.T) {
 }
 
 func TestLateReconnectDoesNotProlongRevokedSession(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	for _, delay := range []time.Duration{holderTimeout / 4, holderTimeout / 2, 3 * holderTimeout / 4} {
 		bubble.Run(t, delay.String(), func(t *testing.T) {
@@ -297,7 +297,7 @@ func TestAnonymousZooKeeperSessionEndsOnceLoginIsRequired(t *testing.T) {
 }
 
 func TestContainersFollowTheirUsersTiming(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		h := newHolder(t, false)
 		h.create("/made", znode.ModeContainer)

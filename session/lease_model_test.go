@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 var (
@@ -113,7 +113,7 @@ func (s *sightings) add(o sightings) {
 
 // Every rule is needed: without it the same model finds an overlap.
 func TestEachSimplificationIsFoundUnsafe(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	const most = 10_000
 	for f := sound + 1; f < flaws; f++ {
 		t.Run(f.String(), func(t *testing.T) {

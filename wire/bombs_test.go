@@ -8,8 +8,7 @@ import (
 
 	"github.com/vmihailenco/msgpack/v5/msgpcode"
 
-	"github.com/coxswain-io/coxswain/internal/test/allocation"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -24,7 +23,7 @@ const (
 // withinBound fails the test if f allocates more than the bound for an input of n bytes.
 func withinBound(t *testing.T, n int, f func()) {
 	t.Helper()
-	allocation.AtMost(t, allocPerByte*n+allocBase, f)
+	testkit.AllocatesAtMost(t, allocPerByte*n+allocBase, f)
 }
 
 // decoders is every decoder of the package, with what it is applied to.
@@ -137,7 +136,7 @@ func places(value []byte) map[string][]byte {
 }
 
 func TestBombsAreRefusedWithinBounds(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for bomb, value := range bombs() {
 		all := places(value)
 		if len(value) > 1<<19 { // the deepest nesting takes time, and is met in few ways

@@ -10,7 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // slowUse counts what the nodes at and below a path use, one by one.
@@ -54,7 +54,7 @@ func reload(t *testing.T, tree *Tree) *Tree {
 // TestQuotasAreTheSlowCount: after random transactions, of which many fail, expiries, ends of sessions and restored snapshots, the use of
 // each quota is what a count of the nodes finds; and an operation fails if and only if it crosses a hard limit.
 func TestQuotasAreTheSlowCount(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	exceeded := 0
 	for seed := range uint64(30) {
 		g, tree, quotas := newGenerator(seed), NewTree(), map[string]access.Quota{}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // wideTree returns a tree with nodes at and below /a, in directories of a thousand,
@@ -46,7 +46,7 @@ func refused(t *testing.T, tree *Tree, code Code, index int, ops ...Op) {
 // TestTreeNodesLimit: exactly the limit passes, one node more does not, whatever it
 // is that makes or deletes them; and each transaction starts anew.
 func TestTreeNodesLimit(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	const half = MaxTreeNodes / 2
 	tree := wideTree(t, half)
 	z := func(n int) Txn { return Txn{Zxid: Zxid(1<<20 + n)} }
@@ -79,7 +79,7 @@ func TestTreeNodesLimit(t *testing.T) {
 
 // TestMadeParentsLimit: parents that creates make count too, their paths as well.
 func TestMadeParentsLimit(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	chain := func(i, depth, width int) Op {
 		path := fmt.Sprintf("/%05d", i) + strings.Repeat("/"+strings.Repeat("d", width), depth)
 		return Op{Kind: OpCreate, Path: path, Flags: CreateParents}

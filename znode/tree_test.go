@@ -9,7 +9,7 @@ import (
 	"testing"
 	"unsafe"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // mustApply applies one transaction.
@@ -100,7 +100,7 @@ func TestDigestCoversEverything(t *testing.T) {
 // TestEphemeralLimit: the number of ephemeral nodes of one owner is limited, that
 // of the others is not touched by it, and a delete makes room.
 func TestEphemeralLimit(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	tree := NewTree()
 	create := func(zxid int, owner uint64) *Error {
 		_, _, err := tree.Apply(Txn{Zxid: Zxid(zxid), Owner: owner}, []Op{{Kind: OpCreate, Path: "/e-", Mode: ModeEphemeralSequential}}, nil, nil)

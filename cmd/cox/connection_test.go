@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -20,7 +20,7 @@ import (
 // Without a majority of the servers no session can be opened. The error differs from that for servers that are down. Reads at level stale are
 // answered all the same.
 func TestNoQuorum(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	cluster := servertest.Start(t, 3)
 	if status, _, stderr := cox(cluster, "", "create", "/a", "x"); status != 0 {

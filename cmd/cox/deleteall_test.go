@@ -10,7 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -66,7 +66,7 @@ func TestLargeTree(t *testing.T) {
 // A tree with too many nodes for one transaction is deleted in parts. This test is not parallel,
 // because those parts need the CPU to finish within cox's timeout.
 func TestDeleteallInParts(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	paths := []string{"/big", "/big/wide", "/big/deep"}

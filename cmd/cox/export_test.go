@@ -14,7 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -157,7 +157,7 @@ func TestImportAgainDoesTheRest(t *testing.T) {
 
 // Nodes of the largest size need a transaction of their own.
 func TestImportOfLargeNodes(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)

@@ -12,8 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -31,7 +30,7 @@ func owner(t *testing.T, c *client.Client, path string) (client.SessionID, strin
 // inLine waits until a lock has so many holders and waiters.
 func inLine(t *testing.T, c *client.Client, path string, n int) {
 	t.Helper()
-	poll.Eventually(t, strconv.Itoa(n)+" in line", func() bool {
+	testkit.Eventually(t, strconv.Itoa(n)+" in line", func() bool {
 		names, _, err := c.Children(t.Context(), path)
 		return len(names) == n && (err == nil || errors.Is(err, client.ErrNoNode))
 	})
@@ -64,14 +63,14 @@ func TestLockIsLostAndTheProgramEnds(t *testing.T) {
 			if text := p.stderr.String(); status != exitFailed || !strings.HasPrefix(text, "cox: lost: /locks/a: "+tt.want) {
 				t.Errorf("exit status %d, %q", status, text)
 			}
-			poll.Eventually(t, "the child is gone", func() bool { return !alive(child) })
+			testkit.Eventually(t, "the child is gone", func() bool { return !alive(child) })
 		})
 	}
 }
 
 // A holder that loses the connection ends its program while no other session can have the lock. SIGTERM comes first.
 func TestLockIsUncertainAndTheProgramEnds(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
@@ -150,7 +149,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 		t.Fatal(p.stderr.String())
 	}
 	cluster.Stop(0)
-	poll.Eventually(t, "the end by a signal", func() bool {
+	testkit.Eventually(t, "the end by a signal", func() bool {
 		return errors.Is(p.Process.Signal(syscall.SIGTERM), os.ErrProcessDone) || !alive(p.Process.Pid)
 	})
 	if _ = p.Wait(); !p.ProcessState.Sys().(syscall.WaitStatus).Signaled() {
@@ -239,7 +238,7 @@ func TestStoppedProgramEnds(t *testing.T) {
 
 // The exit status is that of the program, even if the lock cannot be released.
 func TestStatusWithoutRelease(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	done := t.TempDir() + "/done"
@@ -257,7 +256,7 @@ func TestStatusWithoutRelease(t *testing.T) {
 
 // Without a majority of the servers, --wait and --timeout bound a lock, too.
 func TestLockWithoutQuorum(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	cluster := servertest.Start(t, 3)
 	var out, errs strings.Builder

@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/resident"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -21,7 +21,7 @@ type observer struct {
 func (o *observer) Write(b []byte) (int, error) {
 	o.bytes += len(b)
 	o.lines += bytes.Count(b, []byte("\n"))
-	if peak, err := resident.PeakBytes(o.cmd.Process.Pid); err == nil { // it may have exited
+	if peak, err := testkit.PeakResidentBytes(o.cmd.Process.Pid); err == nil { // it may have exited
 		o.peakKiB = int(peak >> 10)
 	}
 	return len(b), nil

@@ -18,10 +18,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
-	"github.com/coxswain-io/coxswain/internal/test/together"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -36,7 +34,7 @@ func TestMain(m *testing.M) {
 				signal.Notify(make(chan os.Signal, 1), s)
 			}
 		}
-		together.AtLeast(4) // most wait for a server, or for a program to end
+		testkit.ParallelAtLeast(4) // most wait for a server, or for a program to end
 	}
 	testscript.Main(m, map[string]func(){"cox": main})
 }
@@ -44,7 +42,7 @@ func TestMain(m *testing.M) {
 // TestScripts runs the command lines of testdata/script, each file with a server of its own. They are the specification of
 // what a user sees.
 func TestScripts(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/script", RequireExplicitExec: true, UpdateScripts: *update, Setup: setUpScript,
@@ -118,7 +116,7 @@ func eventually(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	ts.Check(poll.Wait(ctx, func() bool { return ts.Exec(args[0], args[1:]...) == nil }))
+	ts.Check(testkit.Wait(ctx, func() bool { return ts.Exec(args[0], args[1:]...) == nil }))
 }
 
 // cmpzxid compares the output with a file that has ZXID where the output has numbers of transactions.

@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -52,7 +52,7 @@ func TestOnceRecordExpires(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	for range 2 {
-		poll.Eventually(t, "a run", func() bool {
+		testkit.Eventually(t, "a run", func() bool {
 			_, out := startShell(t, cluster, "cox once --keep 1ms job today -- echo ran").ended()
 			return out == "ran\n"
 		})

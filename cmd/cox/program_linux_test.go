@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -20,7 +20,7 @@ func TestProgramDiesWithCox(t *testing.T) {
 	if err := p.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	poll.Eventually(t, "the program is gone", func() bool { return !alive(program) })
+	testkit.Eventually(t, "the program is gone", func() bool { return !alive(program) })
 	_ = p.Wait() // killed
 }
 
@@ -38,7 +38,7 @@ func TestSubprocessesDieWithCox(t *testing.T) {
 	if err := p.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	poll.Eventually(t, "the subprocess is gone", func() bool { return !alive(subprocess) })
+	testkit.Eventually(t, "the subprocess is gone", func() bool { return !alive(subprocess) })
 	_ = p.Wait() // killed
 }
 

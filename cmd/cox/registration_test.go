@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -112,7 +112,7 @@ func TestServiceCheck(t *testing.T) {
 
 // The program is started before the first check, because the check may need it.
 func TestServiceCheckOfItsProgram(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	serves := t.TempDir() + "/serves"

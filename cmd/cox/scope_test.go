@@ -12,8 +12,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/decoy"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // trait describes a command of the walk.
@@ -166,7 +166,7 @@ func (step walkStep) run(t *testing.T, c *decoy.Cluster, token string, options .
 }
 
 func TestEveryCommandHonoursOrRejectsNamespace(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	c := decoy.Start(t, 1)
 	for _, step := range walk {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/test/screen"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -115,7 +115,7 @@ func shown(t *testing.T, err error) {
 	var out strings.Builder
 	o := render.New(io.Discard, &out)
 	o.Note("%v", err)
-	if text := strings.TrimSuffix(out.String(), "\n"); !utf8.ValidString(text) || strings.ContainsFunc(strings.ReplaceAll(text, "\n", ""), screen.Harmful) {
+	if text := strings.TrimSuffix(out.String(), "\n"); !utf8.ValidString(text) || strings.ContainsFunc(strings.ReplaceAll(text, "\n", ""), testkit.HarmfulRune) {
 		t.Errorf("the error %q cannot be shown", text)
 	}
 }

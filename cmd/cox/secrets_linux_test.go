@@ -21,9 +21,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -80,7 +80,7 @@ func TestNoSecretIsWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer serve.Process.Kill() // if the test fails before its end
-	poll.Eventually(t, "the server is ready", func() bool { return strings.Contains(w.text("server.log"), `"ready"`) })
+	testkit.Eventually(t, "the server is ready", func() bool { return strings.Contains(w.text("server.log"), `"ready"`) })
 
 	w.variables = []string{"COXSWAIN_SERVERS=" + w.relay(clients)}
 	w.users()

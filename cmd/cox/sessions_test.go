@@ -8,7 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -25,7 +25,7 @@ func TestSessionsShowWatchesOfAllServers(t *testing.T) {
 	}
 	expect := func(pattern string, args ...string) {
 		t.Helper()
-		poll.Eventually(t, pattern, func() bool { // servers cache the counts
+		testkit.Eventually(t, pattern, func() bool { // servers cache the counts
 			_, stdout, _ := cox(cluster, "", args...)
 			return regexp.MustCompile(pattern).MatchString(stdout)
 		})
@@ -37,7 +37,7 @@ func TestSessionsShowWatchesOfAllServers(t *testing.T) {
 	}
 
 	cluster.Stop(2)
-	poll.Eventually(t, "the stopped server is missing", func() bool {
+	testkit.Eventually(t, "the stopped server is missing", func() bool {
 		servers, err := client.Watchers(t.Context(), client.Config{Servers: cluster.Addrs()[:2]})
 		_, listed := servers[3]
 		return err == nil && len(servers) == 2 && !listed

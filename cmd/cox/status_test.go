@@ -14,7 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/core/migration"
 	"github.com/coxswain-io/coxswain/internal/network/reach"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -66,7 +66,7 @@ func TestMemberDiagnosesASessionLimit(t *testing.T) {
 	if status, out := start(t, cluster, "--token-file", tokenFile, "-n", "pay", "sessions", "--level", "stale").ended(); status != 0 || !strings.Contains(out, "leaker") {
 		t.Errorf("cox sessions exits with %d:\n%s", status, out)
 	}
-	poll.Eventually(t, "a notice", func() bool { return len(cluster.Server(0).Cluster(ctx).Notices) > 0 })
+	testkit.Eventually(t, "a notice", func() bool { return len(cluster.Server(0).Cluster(ctx).Notices) > 0 })
 	if status, out := start(t, cluster, "status").ended(); status != 0 || strings.Contains(out, "All is well") || !strings.Contains(out, "cox namespace set") {
 		t.Errorf("cox status exits with %d:\n%s", status, out)
 	}

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/preflight"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // runProgram runs coxswain in a process of its own, and returns its exit status and all that it prints.
@@ -28,7 +28,7 @@ func runProgram(t *testing.T, args ...string) (int, string) {
 
 // TestCheck: each thing that an operator can have wrong is found before the start, with what to do.
 func TestCheck(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

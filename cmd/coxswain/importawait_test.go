@@ -13,10 +13,10 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/internal/test/support/zookeeperserver"
 )
 
@@ -62,7 +62,7 @@ func TestZooKeeperPortsAwaitImport(t *testing.T) {
 	}
 	expectServing := func(when string, want bool) {
 		t.Helper()
-		poll.Eventually(t, "the cached status to be right "+when, func() bool {
+		testkit.Eventually(t, "the cached status to be right "+when, func() bool {
 			report, err := client.Health(t.Context(), client.Config{Servers: []string{native}})
 			return err == nil && strings.Contains(fmt.Sprint(report.Problems), command) != want
 		})

@@ -15,9 +15,9 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/internal/test/support/zookeeperserver"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -38,7 +38,7 @@ func TestInteropImportKeepsQuotasAndKinds(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = zooKeeper.Wait() }) // it was stopped, or killed with the test's context
-	poll.Within(t, time.Minute, "ZooKeeper to serve", func() bool { return zookeeperserver.Mode(net.DialTimeout, addr, time.Second) != "" })
+	testkit.Within(t, time.Minute, "ZooKeeper to serve", func() bool { return zookeeperserver.Mode(net.DialTimeout, addr, time.Second) != "" })
 	zkCli := exec.CommandContext(t.Context(), "java", "-cp", zookeeperserver.Jar+":/usr/share/java/commons-cli.jar",
 		"org.apache.zookeeper.ZooKeeperMain", "-server", addr)
 	zkCli.Stdin = strings.NewReader("create /app\ncreate -t 3600000 /app/ttl\ncreate -c /app/box\nsetquota -n 5 /app\nsetquota -B 900 /app\nquit\n")

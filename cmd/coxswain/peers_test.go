@@ -6,12 +6,12 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 func TestRecoverReportsWhatTLSPeersRespond(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	files := certificates.NewAuthority(t, "raft").Issue(t, t.TempDir(), "127.0.0.1")
 	raft, dir := freeAddrs(t, 2), t.TempDir()
@@ -42,7 +42,7 @@ func TestRecoverReportsWhatTLSPeersRespond(t *testing.T) {
 }
 
 func TestMembersAddRecognizesClientPort(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	dir, clients := t.TempDir(), freeAddrs(t, 1)[0]
 	startCommand(t, dir, "serve", "--data-dir", dir, "--client-addr", clients)

@@ -15,8 +15,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/coxswain-io/coxswain/internal/consensus"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -177,7 +177,7 @@ func TestForeignDataDoesNotServeAsMember(t *testing.T) {
 }
 
 func TestOneMemberDoesNotLeaveItsRunningCluster(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	_, file := stoppedWithBackup(t)
 	raft, dirs := freeAddrs(t, 2), []string{t.TempDir(), t.TempDir()}
@@ -332,7 +332,7 @@ func TestRestoreDoesNotLowerFences(t *testing.T) {
 }
 
 func TestRestoreRefusesOutdatedMembers(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	servers, raft := startPair(t)
 	file, members := filepath.Join(t.TempDir(), "b"), fmt.Sprintf("1=%s,2=%s", raft[0], raft[1])

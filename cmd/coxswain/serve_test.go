@@ -17,8 +17,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // asProgram makes the test's binary behave as coxswain.
@@ -165,7 +165,7 @@ func TestAServerOutlivesTheReaderOfItsLog(t *testing.T) {
 
 // TestABackupOfAStoppedServer: one that is alone has all data of its cluster. Others may have newer ones, so their backup would be no backup.
 func TestABackupOfAStoppedServer(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	file := filepath.Join(t.TempDir(), "backup")
 	alone := startProcess(t)
 	alone.signal(t, syscall.SIGTERM)

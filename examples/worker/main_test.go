@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -20,7 +20,7 @@ func TestWorkerStoresOneResultForEachName(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error)
 	go func() { ended <- jobs.Consume(ctx, handle, recipes.WorkerOptions{Concurrency: 3}) }()
-	poll.Eventually(t, "an empty queue", func() bool {
+	testkit.Eventually(t, "an empty queue", func() bool {
 		left, err := jobs.Len(ctx)
 		return err == nil && left == 0
 	})

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/consensus/internal/timing"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // steadyElection is the election timeout of tests that forbid elections. The injected delays exceed
@@ -44,7 +44,7 @@ func awaitMetric(t *testing.T, n *node, prefix string, least time.Duration) {
 }
 
 func TestSlowDisksElectLeader(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	nodes, hosts := newSlowCluster(t, 3, 0)
 	for _, h := range hosts {
@@ -94,7 +94,7 @@ func TestLargeEntryOnNarrowLinkKeepsLeader(t *testing.T) {
 }
 
 func TestCatchUpOnNarrowLinkSendsEntriesOnce(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	virtually(t, func(t *testing.T) {
 		nodes, hosts := newSlowCluster(t, 3, steadyElection)
 		nodes[2].stop(t)
@@ -115,7 +115,7 @@ func TestCatchUpOnNarrowLinkSendsEntriesOnce(t *testing.T) {
 }
 
 func TestReturningFollowerKeepsLeader(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	nodes, hosts := newSlowCluster(t, 3, realSteadyElection)
 	defer forbidElections(t, nodes[1])()
@@ -130,7 +130,7 @@ func TestReturningFollowerKeepsLeader(t *testing.T) {
 }
 
 func TestSlowLeaderStepsAside(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	nodes, hosts := newSlowCluster(t, 3, realSteadyElection)
 	hosts[0].sync.Store(int64(150 * time.Millisecond))
@@ -196,7 +196,7 @@ func TestPacerBacksOffOnlyAfterMisfires(t *testing.T) {
 
 // Overlapping barriers see every earlier write, also across changes of leader.
 func TestOverlappingBarriersAreLinearizable(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	nodes, hosts := newSlowCluster(t, 3, 0)
 	for i, h := range hosts {

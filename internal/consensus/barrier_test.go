@@ -10,7 +10,7 @@ import (
 
 	"github.com/lni/dragonboat/v4/statemachine"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 func TestBarrierSeesWhatAnotherServerAcknowledged(t *testing.T) {
@@ -126,7 +126,7 @@ func TestBarriersAskAnotherServerWhenOneIsGone(t *testing.T) {
 
 // Reads on all servers see every write that was acknowledged before, while the leader and the members change.
 func TestReadsSeeAcknowledgedWritesWhileMembersChange(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	virtually(t, func(t *testing.T) {
 		nodes := newCluster(t, 3, nil)
 		ended := map[*node]<-chan error{}

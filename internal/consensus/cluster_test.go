@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 func TestSubmitAppliesOnTheServerThatSubmitted(t *testing.T) {
@@ -289,7 +289,7 @@ func TestRestartFromSnapshotAndLog(t *testing.T) {
 }
 
 func TestAFollowerThatIsFarBehindGetsASnapshot(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	virtually(t, func(t *testing.T) {
 		nodes := newCluster(t, 3, func(c *Config) { c.SnapshotEntries = 20 })
 		submit(t, nodes[0], "first")

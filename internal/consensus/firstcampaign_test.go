@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 func TestSoleVoterLeadsWithoutAnElectionTimeout(t *testing.T) {
@@ -23,7 +23,7 @@ func TestSoleVoterLeadsWithoutAnElectionTimeout(t *testing.T) {
 }
 
 func TestClusterCampaignsRightAfterALongReplay(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	virtually(t, func(t *testing.T) {
 		const timeout = 4 * time.Second
 		nodes := newCluster(t, 3, func(c *Config) { c.ElectionTimeout = timeout })

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // hookedMachine calls before ahead of each Apply.
@@ -172,7 +172,7 @@ func TestSnapshotDiscardsAConflictingTail(t *testing.T) {
 }
 
 func TestTransferUnderLoadTakesAFewRoundTrips(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	virtually(t, func(t *testing.T) {
 		const rtt = 40 * time.Millisecond
 		nodes, hosts := newSlowCluster(t, 3, 0, packs)

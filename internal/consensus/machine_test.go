@@ -17,11 +17,11 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/support/nosync"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // ledger is a machine that remembers the first application of each command, in order, and which replicas have run. It
@@ -286,7 +286,7 @@ func testContext() (context.Context, context.CancelFunc) {
 
 func waitFor(t testing.TB, what string, done func() bool) {
 	t.Helper()
-	poll.Within(t, time.Minute, what, done)
+	testkit.Within(t, time.Minute, what, done)
 }
 
 func submit(t testing.TB, n *node, cmd string) {

@@ -5,11 +5,11 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/coxswain-io/coxswain/internal/test/together"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // After all tests no goroutine of this package may be left.
 func TestMain(m *testing.M) {
-	together.AtLeast(4) // most wait for elections
+	testkit.ParallelAtLeast(4) // most wait for elections
 	goleak.VerifyTestMain(m)
 }

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/consensus/peerquery"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // newJoiner makes a node that will wait to be added to a cluster. Its Fatal is told to the returned channel.
@@ -241,7 +241,7 @@ func TestARemovedServerCannotComeBack(t *testing.T) {
 
 // A server loses its disk: it is refused, removed, and another one takes its place at the same address.
 func TestALostServerIsReplacedUnderLoad(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	virtually(t, func(t *testing.T) {
 		nodes := newCluster(t, 3, nil)
 		for _, n := range nodes {

@@ -9,8 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/consensus/peerquery"
-	"github.com/coxswain-io/coxswain/internal/test/livedir"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // putBack replaces the data directory of a stopped server by a copy.
@@ -32,7 +31,7 @@ func outdatedCopy(t *testing.T, n *node) (dir string) {
 	t.Helper()
 	register(t, n)
 	n.stop(t)
-	dir = livedir.Copy(t, n.cfg.DataDir)
+	dir = testkit.CopyLiveDir(t, n.cfg.DataDir)
 	n.start(t)
 	register(t, n)
 	return dir
@@ -84,7 +83,7 @@ func TestACopyOfARunningServerIsRefused(t *testing.T) {
 		nodes := newCluster(t, 3, nil)
 		register(t, nodes[2])
 		nodes[2].stop(t)
-		copied := livedir.Copy(t, nodes[2].cfg.DataDir) // as if it had been made at the beginning of the next start
+		copied := testkit.CopyLiveDir(t, nodes[2].cfg.DataDir) // as if it had been made at the beginning of the next start
 		nodes[2].start(t)
 		for i := range 10 {
 			submit(t, nodes[i%3], fmt.Sprint("acknowledged ", i))
@@ -173,7 +172,7 @@ func refusedBeforeReplay(t *testing.T, nodes []*node) {
 	newest := old.log.Boot()
 	sameLedgers(t, nodes)
 	waitFor(t, "server 1 to save what it knows", func() bool { return other.log.history.onDisk()[old.cfg.ReplicaID].Start >= newest })
-	killed := livedir.Copy(t, other.cfg.DataDir) // nothing is written at its end
+	killed := testkit.CopyLiveDir(t, other.cfg.DataDir) // nothing is written at its end
 	for _, n := range nodes {
 		n.stop(t)
 	}
@@ -191,7 +190,7 @@ func refusedBeforeReplay(t *testing.T, nodes []*node) {
 }
 
 func TestAnIntactDirectoryIsNeverTakenForACopy(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	virtually(t, func(t *testing.T) {
 		nodes := newCluster(t, 3, nil)
 		for round := range 5 {
@@ -213,7 +212,7 @@ func TestACopyOfTheNewestDataMayBeUsed(t *testing.T) {
 		nodes := newCluster(t, 3, nil)
 		register(t, nodes[2])
 		nodes[2].stop(t)
-		copied := livedir.Copy(t, nodes[2].cfg.DataDir)
+		copied := testkit.CopyLiveDir(t, nodes[2].cfg.DataDir)
 		submit(t, nodes[0], "meanwhile")
 		putBack(t, nodes[2], copied)
 		nodes[2].start(t)

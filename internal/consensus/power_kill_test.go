@@ -8,13 +8,13 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // A server that is killed at any moment, also while it starts or removes log files that it does not need any more, has a log that
 // is accepted, and all that it has acknowledged.
 func TestAKilledServerIsNotRefused(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	const roundsMin, roundsMax = 4, 40
 	o := newOutage(t, 1)

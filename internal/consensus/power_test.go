@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 var (
@@ -85,7 +85,7 @@ func powerLossWhileTheLeaderChanges(t *testing.T, backgroundSync bool) {
 
 // A server that was away for so long that the log does not go back that far is sent a snapshot.
 func TestPowerLossWhileASnapshotIsReceived(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	o := newOutage(t, 3)
 	o.run(t, "late", func(logs []*Log, write func(int, string) bool) {
@@ -149,7 +149,7 @@ func TestPowerLossAfterPowerLoss(t *testing.T) {
 
 // A disk that forgets in a way that it must not is found out.
 func TestPowerLossFindsWhatIsNotSynced(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	o := newOutage(t, 1)
 	o.run(t, "alone", func(logs []*Log, write func(int, string) bool) {

@@ -15,7 +15,7 @@ import (
 	"github.com/lni/vfs"
 
 	"github.com/coxswain-io/coxswain/internal/consensus/disk"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 func TestWhenASnapshotIsDue(t *testing.T) {
@@ -146,7 +146,7 @@ func (f forgetful) Apply(entries []Entry) {
 }
 
 func TestLargeEntriesDoNotFillTheDisk(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	virtually(t, func(t *testing.T) {
 		n := newNode(t, 1, freeAddrs(t, 1))
 		n.machine = newLedger()

@@ -17,9 +17,8 @@ import (
 	"github.com/lni/vfs"
 
 	"github.com/coxswain-io/coxswain/internal/consensus/disk"
-	"github.com/coxswain-io/coxswain/internal/test/livedir"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // failingHost loses power during its first write to the log.
@@ -94,13 +93,13 @@ func TestSoleVoterSendsNoEntryOfAnUnsavedTerm(t *testing.T) {
 	<-host.writing
 	brief, cancel := context.WithTimeout(t.Context(), electionTicks*tickDefault)
 	defer cancel()
-	if poll.Wait(brief, func() bool { return observer.log.durable.Term() > term }) == nil {
+	if testkit.Wait(brief, func() bool { return observer.log.durable.Term() > term }) == nil {
 		t.Error("the observer has entered a term that the voter has not saved")
 	}
 
 	host.off.Store(true)
 	observer.stop(t)
-	left := livedir.Copy(t, voter.cfg.DataDir)
+	left := testkit.CopyLiveDir(t, voter.cfg.DataDir)
 	close(host.release)
 	voter.stop(t)
 	putBack(t, voter, left)

@@ -15,7 +15,7 @@ import (
 	health "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/recipes/grpcresolver"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -58,7 +58,7 @@ func startBackend(t *testing.T, cluster *servertest.Cluster) *backend {
 func (b *backend) awaitCalls(t *testing.T) {
 	t.Helper()
 	before := b.calls.Load()
-	poll.Eventually(t, "calls reach "+b.Service().Address, func() bool { return b.calls.Load() > before+10 })
+	testkit.Eventually(t, "calls reach "+b.Service().Address, func() bool { return b.calls.Load() > before+10 })
 }
 
 // dial returns a function that makes one call to target.
@@ -123,7 +123,7 @@ func TestResolverFollowsTagsAndHealth(t *testing.T) {
 	call := dial(t, c, "coxswain:///web?tag=eu&tag=v2")
 	awaitNone := func() {
 		t.Helper()
-		poll.Eventually(t, "no instance", func() bool {
+		testkit.Eventually(t, "no instance", func() bool {
 			err := call()
 			return err != nil && strings.Contains(err.Error(), recipes.ErrNoInstance.Error())
 		})
@@ -131,7 +131,7 @@ func TestResolverFollowsTagsAndHealth(t *testing.T) {
 	must(t, b.Update(t.Context(), []string{"eu"}, nil))
 	awaitNone()
 	must(t, b.Update(t.Context(), []string{"v2", "eu"}, nil))
-	poll.Eventually(t, "a successful call", func() bool { return call() == nil })
+	testkit.Eventually(t, "a successful call", func() bool { return call() == nil })
 	b.Fail("no database")
 	awaitNone()
 
@@ -182,5 +182,5 @@ func TestMissingServiceIsLogged(t *testing.T) {
 	if dial(t, c, "coxswain:///billing", grpc.WithDefaultServiceConfig(`{"loadBalancingConfig":[{"round_robin":{}}]}`))() == nil {
 		t.Error("the call succeeded")
 	}
-	poll.Eventually(t, "a warning that names the service", logged.named.Load)
+	testkit.Eventually(t, "a warning that names the service", logged.named.Load)
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/standby/mirror"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -81,7 +81,7 @@ func (u *upgraded) want(after time.Duration, state health.RaiseState, words stri
 
 func (u *upgraded) wantRaiseWithin(limit time.Duration) {
 	u.t.Helper()
-	poll.Within(u.t, limit, "the raise", func() bool { return u.Server(0).Status().Level == newest })
+	testkit.Within(u.t, limit, "the raise", func() bool { return u.Server(0).Status().Level == newest })
 }
 
 func TestLevelRisesAfterDelayWhenAllMembersRun(t *testing.T) {

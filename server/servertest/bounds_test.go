@@ -8,8 +8,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -27,7 +27,7 @@ func startDistant(t *testing.T, options ...servertest.Option) *servertest.Cluste
 func wantDeletion(t *testing.T, c *client.Client, path string, least, most time.Duration) {
 	t.Helper()
 	began := time.Now()
-	poll.Within(t, most, "the deletion of "+path, func() bool {
+	testkit.Within(t, most, "the deletion of "+path, func() bool {
 		_, found, err := c.Exists(t.Context(), path, client.AtLevel(client.Session))
 		must(t, err)
 		return !found
@@ -101,7 +101,7 @@ func TestBackupsKeepTheirInterval(t *testing.T) {
 			time.Sleep(time.Second) // virtual; the previous backup completes
 			before, deadline := count(), within(t, every)
 			created(t, c, "/n-", "", client.Sequential())
-			poll.Until(deadline, t, "the next backup", func() bool { return count() > before })
+			testkit.Until(deadline, t, "the next backup", func() bool { return count() > before })
 		}
 	})
 }

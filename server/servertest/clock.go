@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/session"
 )
@@ -133,7 +133,7 @@ func (c *Cluster) healthy() map[int]*server.Server {
 func awaitBriefly(done func() bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), settleTimeout)
 	defer cancel()
-	_ = poll.Wait(ctx, done) // ignore a timeout; the caller advances the clock anyway
+	_ = testkit.Wait(ctx, done) // ignore a timeout; the caller advances the clock anyway
 }
 
 // settle waits until the healthy servers agree on a healthy leader and have applied all their

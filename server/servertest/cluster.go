@@ -16,11 +16,11 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/consensus"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
 	"github.com/coxswain-io/coxswain/internal/test/support/nosync"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -336,6 +336,6 @@ func (c *Cluster) reachesMajority(i int) bool {
 // wait polls ask until it reports true, and fails the test after readyTimeout.
 func wait[T any](t testing.TB, ask func() (T, bool)) (answer T) {
 	t.Helper()
-	poll.Within(t, readyTimeout, "the expected cluster state", func() (ok bool) { answer, ok = ask(); return ok })
+	testkit.Within(t, readyTimeout, "the expected cluster state", func() (ok bool) { answer, ok = ask(); return ok })
 	return answer
 }

@@ -18,8 +18,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/checker/tap"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -142,7 +142,7 @@ func measured(largest *atomic.Int64) func(*client.Config) {
 // TestPagesOfLargeValues: a page of data is a frame of bounded size also when the largest values that there are come behind
 // many small ones.
 func TestPagesOfLargeValues(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3)
 		var largest atomic.Int64

@@ -23,9 +23,9 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/internal/tenant"
@@ -285,7 +285,7 @@ func TestNamespaceLimitsSpareHolders(t *testing.T) {
 
 // Each keyed read of a large node takes 1 MiB of the idempotency key table.
 func TestBusyUsersLeaveIdempotencyKeysForOthers(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		cluster, root, _ := withNamespaces(t, 1)
 		ctx := t.Context()

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -34,7 +34,7 @@ const (
 // TestListShowsOnePointInTime: a recursive list of many pages is exactly the tree after the transaction that it names, although
 // writers set, create, delete and move nodes between the pages, and the client has to change its connection.
 func TestListShowsOnePointInTime(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3)
 		h := &history{}

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
@@ -215,7 +215,7 @@ func TestTheLeaderCountsItsFollowers(t *testing.T) {
 		}
 		counts := func(want string) {
 			t.Helper()
-			poll.Eventually(t, want, func() bool { return strings.Contains(monitor(), want) })
+			testkit.Eventually(t, want, func() bool { return strings.Contains(monitor(), want) })
 		}
 		counts("zk_followers\t2\nzk_synced_followers\t2\n")
 		cluster.Kill((leader + 1) % 3)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/lni/dragonboat/v4/raftpb"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // raftModel makes the updates of a replica that appends, commits, votes, loses conflicting entries, takes and receives
@@ -59,7 +59,7 @@ func (m *raftModel) next() (u raftpb.Update, early bool) {
 // Whatever happens, a crash finds on the disk what every store had there at the newest save of entries, a snapshot, a
 // term or a vote; so nothing that was promised is missing, and the commit index fits to the log.
 func TestACrashAtAnyPointFindsALogThatRaftCanUse(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for seed := range uint64(300) {
 		m := &raftModel{random: rand.New(rand.NewPCG(seed, 5)), state: raftpb.State{Term: 1}}
 		full, thrifty := new(disk), new(disk) // without and with what is tested

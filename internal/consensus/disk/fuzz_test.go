@@ -14,7 +14,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/lni/dragonboat/v4/raftpb"
 
-	"github.com/coxswain-io/coxswain/internal/test/allocation"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // chunks makes a segment of the log of chunks; each but the first byte of a part is the payload of one, that byte its kind.
@@ -47,7 +47,7 @@ func FuzzSegmentTail(f *testing.F) {
 	f.Fuzz(func(t *testing.T, segment []byte) {
 		var end int64
 		var err error
-		allocation.AtMost(t, 1<<20+blockBytes+64<<10, func() { end, err = intactLength(bytes.NewReader(segment)) })
+		testkit.AllocatesAtMost(t, 1<<20+blockBytes+64<<10, func() { end, err = intactLength(bytes.NewReader(segment)) })
 		if err != nil {
 			return
 		}
@@ -86,7 +86,7 @@ func FuzzSnapshotHeader(f *testing.F) {
 	f.Add(binary.LittleEndian.AppendUint64(nil, 1<<63))
 	f.Fuzz(func(t *testing.T, head []byte) {
 		head = append(head, make([]byte, max(0, snapshotHeaderBytes-len(head)))...)
-		allocation.AtMost(t, 4*len(head)+64<<10, func() {
+		testkit.AllocatesAtMost(t, 4*len(head)+64<<10, func() {
 			if header, err := readSnapshotHeader(bytes.NewReader(head)); err == nil && !bytes.Contains(head, header.PayloadChecksum) {
 				t.Errorf("the checksum %x is not in the header", header.PayloadChecksum)
 			}

@@ -14,11 +14,11 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 func TestAfterACrashAllThatWasSavedIsReadAndNothingElse(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for seed := range seeds(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(3, seed))
@@ -47,7 +47,7 @@ func seeds(n uint64) uint64 {
 
 // A record that was not synced when the power failed may have come to the disk in part, in any part.
 func TestATornLastRecordIsCutOff(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for seed := range seeds(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(4, seed))

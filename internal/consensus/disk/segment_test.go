@@ -16,8 +16,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 	"github.com/lni/vfs"
 
-	"github.com/coxswain-io/coxswain/internal/test/livedir"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // store is tan on a directory, and what was saved in it.
@@ -94,7 +93,7 @@ func (s *store) check(from int) {
 }
 
 // crash is the directory as it would be found if the process were gone now.
-func (s *store) crash() string { return livedir.Copy(s.tb, s.dir) }
+func (s *store) crash() string { return testkit.CopyLiveDir(s.tb, s.dir) }
 
 func (s *store) reopen(dir string, saved []raftpb.Entry) (*store, error) {
 	if err := cutSegments(dir, NewOSFS()); err != nil {
@@ -181,7 +180,7 @@ func TestEverySavedRecordIsReadWhileTheSegmentGrows(t *testing.T) {
 }
 
 func TestAFullSegmentIsFollowedByAnother(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	rng := rand.New(rand.NewPCG(6, 6))
 	s := newStore(t, newRaftFS(NewOSFS()))
 	defer s.close()

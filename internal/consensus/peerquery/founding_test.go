@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // modelServer is a server that takes part in a first start. What is on its disk is recorded.
@@ -144,7 +144,7 @@ func (m *foundingModel) run(seed uint64, lists []map[uint64]string) bool {
 // Servers are started in any order with any of several lists, killed, and started again with another list while none is on
 // their disk. Never do two majorities without a common server run.
 func TestTheRuleOfTheFirstStart(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for name, lists := range map[string][]map[uint64]string{
 		"three and five":  {{1: "a", 2: "b", 3: "c"}, {1: "a", 2: "b", 3: "c", 4: "d", 5: "e"}},
 		"another address": {{1: "a", 2: "b", 3: "c"}, {1: "a", 2: "d", 3: "e"}},

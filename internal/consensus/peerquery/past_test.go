@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // logModel is a cluster of replicas that vote, replicate and restart, without a network: a message arrives at once or never. Copies of
@@ -237,7 +237,7 @@ func (m *logModel) step() {
 // A directory that was not put back from a copy is never refused, whoever is asked, and whichever releases have run on it. A copy is refused
 // if it lacks anything that an asked member remembers, also when it is started again.
 func TestACopyThatLacksAPromiseIsRefusedAndNothingElse(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	refused, harmless := 0, 0
 	for seed := range uint64(3000) {
 		m := &logModel{rng: rand.New(rand.NewPCG(seed, 0))}

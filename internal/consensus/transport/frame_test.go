@@ -14,7 +14,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftpb"
 
 	"github.com/coxswain-io/coxswain/internal/consensus/peerquery"
-	"github.com/coxswain-io/coxswain/internal/test/allocation"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 func TestAFrameReaderAllocatesOnlyForWhatCame(t *testing.T) {
@@ -134,7 +134,7 @@ func FuzzFramesBounded(f *testing.F) {
 			at = int(end)
 		}
 		buffered := bufio.NewReader(bytes.NewReader(input))
-		allocation.AtMost(t, 4*len(input)+growBytes+8<<10, func() {
+		testkit.AllocatesAtMost(t, 4*len(input)+growBytes+8<<10, func() {
 			buffered.Reset(bytes.NewReader(input))
 			reader := frameReader{r: buffered}
 			for {

@@ -24,9 +24,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/consensus/peerquery"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // shardID is the number of the Raft group.
@@ -59,7 +58,7 @@ func bareTransport(t testing.TB, listener net.Listener, creds *tlsfiles.Credenti
 
 func waitFor(t testing.TB, what string, holds func() bool) {
 	t.Helper()
-	poll.Within(t, 30*time.Second, what, holds)
+	testkit.Within(t, 30*time.Second, what, holds)
 }
 
 func listen(t testing.TB) net.Listener {
@@ -203,7 +202,7 @@ func mustMarshal(t testing.TB, m interface{ Marshal() ([]byte, error) }) []byte 
 }
 
 func TestASlowPeerIsDisconnected(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	tr, _ := bareTransport(t, listen(t), nil, 1, nil, nil)
 	c := dial(t, tr.cfg.Listener.Addr().String())
 	start := time.Now()

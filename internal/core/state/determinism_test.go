@@ -17,7 +17,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -48,7 +48,7 @@ func TestMain(m *testing.M) {
 // from its own snapshot again and again, and another process that replays the log from the beginning. And what the state
 // says about itself is true: see [picture.check].
 func TestReplicasStayEqual(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	other := startReplayer(t)
 	c := newComparison(*seedFlag)
 	tr := newTraffic(*seedFlag)
@@ -88,7 +88,7 @@ func TestReplicasStayEqual(t *testing.T) {
 
 // TestComparisonNotices: every way in which one replica may apply a log unlike the others is noticed.
 func TestComparisonNotices(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	const from = 300 // the entry at which the fault begins
 	faults := map[string]func(c *comparison, n int){
 		"nothing": nil,

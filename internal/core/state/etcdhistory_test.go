@@ -12,7 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/kv"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -208,7 +208,7 @@ func newHistoryModel(t *testing.T, level Level, seed uint64) *historyModel {
 // TestHeaderRevisionModel checks that a header's revision works until the next change to a key has
 // left the history, and that no level delivers an incomplete event.
 func TestHeaderRevisionModel(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	counts, teamEvents := map[EffectKind]int{}, 0
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/kv"
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -39,7 +39,7 @@ func TestEtcdLimitsRiseAtLevel11(t *testing.T) {
 }
 
 func TestEtcdRangeDeleteIsLimitedByFreeMemory(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	const keys = 2*znode.MaxTreeNodes + 1000
 	r := newReplicaAt(t, feature.Breaks)
 	for first := 0; first < keys; first += 1000 {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
-	"github.com/coxswain-io/coxswain/internal/test/allocation"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -112,7 +112,7 @@ func FuzzRestoreValues(f *testing.F) {
 		snapshot := chunked(values)
 		var s *State
 		var err error
-		allocation.AtMost(t, 40*len(snapshot)+restoreBase, func() { s, err = Restore(bytes.NewReader(snapshot)) })
+		testkit.AllocatesAtMost(t, 40*len(snapshot)+restoreBase, func() { s, err = Restore(bytes.NewReader(snapshot)) })
 		if err != nil {
 			return
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -155,7 +155,7 @@ func TestBeforeItsLevelAnImportIsUnknown(t *testing.T) {
 
 // Replicas stay equal while an import is cut into any parts, repeated, and mixed with all that servers and clients do otherwise.
 func TestReplicasStayEqualDuringAnImport(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for seed := range uint64(60) {
 		c, rng, tr := newComparison(seed), rand.New(rand.NewPCG(seed, 13)), newTraffic(seed)
 		h, imported := Header{Server: 9, Boot: 1, TimeMS: 1}, 0

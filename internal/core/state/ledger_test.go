@@ -12,7 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -168,7 +168,7 @@ func liveHeap() int64 {
 }
 
 func TestGreedyTeamStaysWithinItsMemoryAndRefusesNobody(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for seed := range *teamSeeds {
 		c := newTeams(t, LevelNewest)
 		g := greedyTeam{cluster: c, rng: rand.New(rand.NewPCG(seed, 0)), paths: []string{"/namespaces/ads/absent"}}

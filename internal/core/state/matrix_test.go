@@ -6,7 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -205,7 +205,7 @@ func made(path, data string) znode.Op {
 // TestWhoMayChangeWhat compares every operation with the model: for each visitor, each set of permissions on each of the nodes that the
 // operation concerns, with and without a list, in an open cluster and in one that requires a login.
 func TestWhoMayChangeWhat(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	c := newClosedCluster(t)
 	c.must(made("/p", ""), made("/p/n", "secret"), made("/p/n/c", ""), made("/q", ""),
 		made(access.Root, ""), made(access.UserRoot+"/alice", ""), made(access.UserRoot+"/bob", ""), made(access.UserRoot+"/eve", ""),

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -64,7 +64,7 @@ func TestRefoundRejectsImpossibleZxid(t *testing.T) {
 // TestFencesNeverRepeat runs random sequences of backup, restore, recover and import. Clusters
 // write at up to the assumed rate, and each has a clock error smaller than the downtime.
 func TestFencesNeverRepeat(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	const skewMS, downtimeMS = 400, 1000
 	for seed := range uint64(90) {
 		rng := rand.New(rand.NewPCG(seed, 0))

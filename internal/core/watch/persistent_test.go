@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -152,7 +152,7 @@ func TestNodesAreHandedOver(t *testing.T) {
 }
 
 func TestPersistentLimits(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	table := NewTable[string]()
 	live(t, table, "w", wire.WatchSpec{ID: 1, Mode: wire.Persistent, Path: "/a"})
 	for _, specs := range [][]wire.WatchSpec{

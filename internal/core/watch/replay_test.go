@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -95,7 +95,7 @@ func TestReplayThenLive(t *testing.T) {
 // TestStepHasRoomAndLimit: a step stops at its room, also in the middle of a transaction and between two watches that one
 // change concerns, and at StepChangesMax changes.
 func TestStepHasRoomAndLimit(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	s := newStage()
 	s.happens("/a", "/b", "/a")
 	r := s.begin(t, "w", wire.WatchSpec{ID: 1, Path: "/a"}, wire.WatchSpec{ID: 2, Path: "/a"})

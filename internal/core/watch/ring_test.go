@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -63,7 +63,7 @@ func TestRingEvictsWholeTransactions(t *testing.T) {
 
 // TestRingModel compares a ring with a slice of transactions.
 func TestRingModel(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	type txn struct {
 		zxid    znode.Zxid
 		changes int

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -159,7 +159,7 @@ func TestSavesWholePredictsTruncation(t *testing.T) {
 }
 
 func TestSavedHistoryIsBoundedWithManyCreates(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	tree := znode.NewTree()
 	_, create, _ := tree.Apply(znode.Txn{Zxid: 1}, []znode.Op{{Kind: znode.OpCreate, Path: "/a"}}, nil, nil)
 	const last = savedChangesMax + 10

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -47,7 +47,7 @@ func checkLoadedSize(t *testing.T, next func(i int) znode.Op) {
 }
 
 func TestLoadedHistorySharesUnchangedFields(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	acl, err := access.ParseList("world:anyone:cdrwa,x509:CN=orders.example.com:cdrwa,x509:CN=monitor.example.com:r")
 	if err != nil {
 		t.Fatal(err)

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -198,7 +198,7 @@ func TestDropInParts(t *testing.T) {
 }
 
 func TestTooManyWatches(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	table := NewTable[string]()
 	for i := range MaxPerWatcher {
 		if err := table.Add("a", wire.WatchData, fmt.Sprintf("/%d", i)); err != nil {

@@ -19,7 +19,7 @@ import (
 
 	"github.com/rs/zerolog"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 const year = 365 * 24 * time.Hour
@@ -170,5 +170,5 @@ func TestHungFilesLeaveCertificateInUse(t *testing.T) {
 		}
 	}
 	c.reading.Unlock()
-	poll.Eventually(t, "the renewal", func() bool { return c.overdue.Load() == 0 && c.NotAfter().Equal(renewed.Cert.NotAfter) })
+	testkit.Eventually(t, "the renewal", func() bool { return c.overdue.Load() == 0 && c.NotAfter().Equal(renewed.Cert.NotAfter) })
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/ports/admin"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -28,7 +28,7 @@ func TestWhatIsWrongIsSaidWithoutAQuorum(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3)
 		eventually := func(wanted func(*health.Cluster) bool) (c *health.Cluster) {
 			t.Helper()
-			poll.Eventually(t, "the cluster's health", func() bool {
+			testkit.Eventually(t, "the cluster's health", func() bool {
 				var err error
 				c, err = client.Health(t.Context(), client.Config{Servers: cluster.Addrs()[:1], DialContext: cluster.DialContext})
 				return err == nil && wanted(c)

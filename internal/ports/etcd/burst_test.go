@@ -11,8 +11,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -38,7 +38,7 @@ func (c *cluster) watchKeys(l *link, request *pb.WatchCreateRequest) pb.Watch_Wa
 
 // Private copies of the deletion would take more than the memory limit.
 func TestSlowWatchersShareADeletion(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	const watchers, keys = 40, 2000
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1, withMemory(64<<20))

@@ -17,14 +17,13 @@ import (
 	"github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/internal/service/inprocess"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 )
 
 func TestStreamsFailAtMemoryShareExceptRenewals(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1, withMemory(256<<20))
 		e := c.etcd(0)
@@ -50,7 +49,7 @@ func TestStreamsFailAtMemoryShareExceptRenewals(t *testing.T) {
 		must(e.Grant(ctx, 600))
 		must(e.Delete(ctx, "a"))
 		cancel()
-		poll.Eventually(t, "the memory is free again", func() bool { return open(c.ctx) == nil })
+		testkit.Eventually(t, "the memory is free again", func() bool { return open(c.ctx) == nil })
 	})
 }
 
@@ -62,7 +61,7 @@ func renew(ctx context.Context, e *clientv3.Client, lease clientv3.LeaseID) erro
 }
 
 func TestRenewalStreamsLeaveMemoryForLateLeaseHolders(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		super := filepath.Join(t.TempDir(), "super")
 		must(0, os.WriteFile(super, []byte("root:the root password"), 0o600))

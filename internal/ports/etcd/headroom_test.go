@@ -10,8 +10,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -19,7 +19,7 @@ func TestHeadroomServesLocksAndElectionsAfterLeasedKeys(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1, func(c *server.Config) { c.DiskWatermark = 1 << 60 })
 		e, ctx := c.etcd(0), c.ctx
-		poll.Eventually(t, "the disk is low", func() bool { return errorOf(e.Put(ctx, "data", "x")) != nil })
+		testkit.Eventually(t, "the disk is low", func() bool { return errorOf(e.Put(ctx, "data", "x")) != nil })
 		lease := clientv3.WithLease(must(e.Grant(ctx, 600)).ID)
 		var err error
 		for i := 0; i < 200 && err == nil; i++ {
@@ -40,7 +40,7 @@ func TestHeadroomServesGuardedPuts(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1, func(c *server.Config) { c.DiskWatermark = 1 << 60 })
 		e, ctx := c.etcd(0), c.ctx
-		poll.Eventually(t, "the disk is low", func() bool { return errorOf(e.Put(ctx, "data", "x")) != nil })
+		testkit.Eventually(t, "the disk is low", func() bool { return errorOf(e.Put(ctx, "data", "x")) != nil })
 		s := must(concurrency.NewSession(e))
 		defer s.Orphan()
 		m := concurrency.NewMutex(s, "lock")

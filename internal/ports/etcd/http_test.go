@@ -27,9 +27,9 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -141,7 +141,7 @@ func TestHTTP2ChargesJSONStreams(t *testing.T) {
 }
 
 func TestHTTP2RequestsWaitForMemory(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		const requests, size = 40, 1 << 20
 		c, conn := startHTTP2(t, 3, withMemory(64<<20))
@@ -163,7 +163,7 @@ func TestHTTP2RequestsWaitForMemory(t *testing.T) {
 }
 
 func TestHTTP2EvictsOnlyStoppedReaders(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for _, request := range [][3]string{
 		{"/v3/kv/range", `{"key":"YQ=="}`, "application/json"},
 		{"/etcdserverpb.KV/Range", "\x00\x00\x00\x00\x03\x0a\x01a", grpcContentType},
@@ -196,7 +196,7 @@ func TestHTTP2EvictsOnlyStoppedReaders(t *testing.T) {
 }
 
 func TestJSONWatcherMayIdleAndPause(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	for _, protocol := range []string{"HTTP/1.1", "HTTP/2.0"} {
 		bubble.Run(t, protocol, func(t *testing.T) {
 			c, _ := startHTTP2(t, 1)

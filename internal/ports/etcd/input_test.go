@@ -28,12 +28,12 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/kv"
 	"github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 func TestLargeRequestsWaitForMemory(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	const requests, size = 24, 1 << 20
 	key := strings.Repeat("k", size)
 	body := string(must(protojson.Marshal(&pb.RangeRequest{Key: []byte(key)})))

@@ -15,8 +15,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -35,7 +35,7 @@ func startWithUser(t *testing.T, n int) (c *cluster, setPassword func(string)) {
 }
 
 func TestPasswordChangeKeepsLeases(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, setPassword := startWithUser(t, 1)
 		e := must(c.login("app", "first", 0))
@@ -57,7 +57,7 @@ func TestPasswordChangeKeepsLeases(t *testing.T) {
 }
 
 func TestLoginWithoutQuorumGrantsNoWrite(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, setPassword := startWithUser(t, 3)
 		e := must(c.login("app", "first", 0))
@@ -82,7 +82,7 @@ func TestLoginWithoutQuorumGrantsNoWrite(t *testing.T) {
 // The super user's token can be derived from a guessed password. Without a quorum, a read barrier
 // is visible in virtual time.
 func TestLoginBackoffHidesWhetherSuperUserTokenIsRight(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		c, _ := startWithUser(t, 3)
 		right := must(c.etcd(0).Authenticate(c.ctx, "root", "the root password")).Token

@@ -22,8 +22,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // pacedConn reads at the pace of its link.
@@ -103,7 +103,7 @@ func TestCallsCountUntilResponsesAreWritten(t *testing.T) {
 }
 
 func TestBurstOfReadsKeepsItsConnection(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 1, withMemory(64<<20))
 		must(c.etcd(0).Put(c.ctx, "k", strings.Repeat("x", 15_000)))

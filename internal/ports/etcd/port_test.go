@@ -31,9 +31,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/kv"
 	"github.com/coxswain-io/coxswain/internal/ports/etcd/backend"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 )
@@ -125,7 +124,7 @@ func TestLimitsRejectWithoutEffect(t *testing.T) {
 }
 
 func TestNamespaceLimitsAndAuditApply(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		super, log := filepath.Join(dir, "super"), filepath.Join(dir, "audit")
@@ -147,7 +146,7 @@ func TestNamespaceLimitsAndAuditApply(t *testing.T) {
 		c.wantError(errorOf(c.login("root", "wrong", 0)), rpctypes.ErrAuthFailed)
 		c.wantJSON("/v3/kv/range", `{"key":"YQ=="}`, "invalid auth token", "Authorization", "root.AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA")
 		must(must(c.login("root", "the root password", 0)).Put(ctx, "a", "root's"))
-		poll.Eventually(t, "guessing tokens is slowed down", func() bool {
+		testkit.Eventually(t, "guessing tokens is slowed down", func() bool {
 			return strings.Contains(c.wantJSON("/v3/kv/range", `{"key":"YQ=="}`, "", "Authorization", "root."+rand.Text()), "too many failed logins")
 		})
 
@@ -176,7 +175,7 @@ func TestNamespaceLimitsAndAuditApply(t *testing.T) {
 		must(e.Delete(ctx, "range", clientv3.WithPrefix()))
 
 		must(0, spaces.Change(ctx, "pay", func(n *admin.NamespaceSpec) { n.WriteRate = 1 }))
-		poll.Eventually(t, "the write rate applies", func() bool { return errorOf(e.Put(ctx, "b", "")) == rpctypes.ErrTooManyRequests })
+		testkit.Eventually(t, "the write rate applies", func() bool { return errorOf(e.Put(ctx, "b", "")) == rpctypes.ErrTooManyRequests })
 		must(e.Put(ctx, "shrinks", "v"))
 		c.wantError(errorOf(e.Put(ctx, "shrinks", "w")), rpctypes.ErrTooManyRequests)
 		c.wantError(errorOf(e.Put(ctx, "absent", "")), rpctypes.ErrTooManyRequests)
@@ -258,11 +257,11 @@ func TestLeaseOutlastsOutageAndThenExpires(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		c.Heal()
 		var renewed time.Time
-		poll.Eventually(t, "the lease is renewed", func() bool {
+		testkit.Eventually(t, "the lease is renewed", func() bool {
 			renewed = time.Now()
 			return errorOf(e.KeepAliveOnce(ctx, lease)) == nil
 		})
-		poll.Eventually(t, "the key is deleted", func() bool {
+		testkit.Eventually(t, "the key is deleted", func() bool {
 			got, err := e.Get(ctx, "a")
 			return err == nil && got.Count == 0
 		})
@@ -345,7 +344,7 @@ func TestLargeResponsesAreBoundedOrFragmented(t *testing.T) {
 }
 
 func TestMemberListKeepsURLOfSilentMember(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 3, func(c *server.Config) {
 			if c.ID == 2 {
@@ -384,7 +383,7 @@ func TestLockServiceExcludesMutex(t *testing.T) {
 		brief, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		c.wantError(errorOf(c.post(brief, "/v3/lock/lock", request)), context.DeadlineExceeded)
-		poll.Eventually(t, "the abandoned request is withdrawn", func() bool { return must(e.Get(ctx, "a/7")).Count == 0 })
+		testkit.Eventually(t, "the abandoned request is withdrawn", func() bool { return must(e.Get(ctx, "a/7")).Count == 0 })
 
 		time.AfterFunc(time.Second, func() { must(e.Delete(ctx, held)) })
 		c.wantJSON("/v3/lock/lock", request, `"key":"YS83"`)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/standby/mirror"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -61,7 +61,7 @@ func TestPromotedStandbyReplacesLeasesAndDropsSourceRevisions(t *testing.T) {
 		go func() {
 			stopped <- (&mirror.Mirror{Source: source.side("/etcd"), Target: c.side("/etcd"), Timeout: time.Minute, Notify: func(mirror.Event) {}}).Run(mirroring)
 		}()
-		poll.Eventually(t, "both keys are mirrored", func() bool {
+		testkit.Eventually(t, "both keys are mirrored", func() bool {
 			return must(e.Get(ctx, "", clientv3.WithPrefix())).Count == 2
 		})
 		c.wantError(errorOf(e.Put(ctx, "a", "")), "read-only standby")
@@ -110,7 +110,7 @@ func TestPromotionBesideTheKeysDropsSourceRevisions(t *testing.T) {
 		go func() {
 			stopped <- (&mirror.Mirror{Source: source.side("/app"), Target: c.side("/app"), Timeout: time.Minute, Notify: func(mirror.Event) {}}).Run(mirroring)
 		}()
-		poll.Eventually(t, "the subtree is mirrored", func() bool { return errorOf(native.Get(ctx, "/app")) == nil })
+		testkit.Eventually(t, "the subtree is mirrored", func() bool { return errorOf(native.Get(ctx, "/app")) == nil })
 		stop()
 		<-stopped
 		live, _ := watch(ctx, e, "worker")

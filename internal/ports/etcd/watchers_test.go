@@ -12,14 +12,13 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 )
 
 func TestWatchersAreListedToThoseWhoSeeTheirSessions(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		super := filepath.Join(t.TempDir(), "super")
 		must(0, os.WriteFile(super, []byte("root:the root password"), 0o600))
@@ -60,6 +59,6 @@ func TestWatchersAreListedToThoseWhoSeeTheirSessions(t *testing.T) {
 			}
 		}
 		cancel()
-		poll.Eventually(t, "the etcd clients are forgotten", func() bool { return listed("root") == "3 [2::1 3::1]" })
+		testkit.Eventually(t, "the etcd clients are forgotten", func() bool { return listed("root") == "3 [2::1 3::1]" })
 	})
 }

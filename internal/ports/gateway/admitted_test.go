@@ -13,9 +13,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -144,7 +143,7 @@ func TestCheckOutlivesItsServer(t *testing.T) {
 				n, _ := c.root.Get(t.Context(), "/namespaces/pay/services/web/a")
 				return string(n.Data)
 			}
-			poll.Within(t, 15*time.Second, "a critical instance", func() bool { return strings.Contains(record(), want) })
+			testkit.Within(t, 15*time.Second, "a critical instance", func() bool { return strings.Contains(record(), want) })
 			time.Sleep(30 * time.Second) // virtual
 			if got := record(); got != "" {
 				t.Errorf("the check has kept the session alive: %s", got)
@@ -168,7 +167,7 @@ func TestRevokedOrphanFailsWithoutAProbe(t *testing.T) {
 			t.Fatal(err)
 		}
 		serveWith(t, c.Cluster, c.Leader(), nil)
-		poll.Within(t, 15*time.Second, "a note about the login", func() bool {
+		testkit.Within(t, 15*time.Second, "a note about the login", func() bool {
 			n, _ := c.root.Get(t.Context(), "/namespaces/pay/services/web/a")
 			return strings.Contains(string(n.Data), "no longer valid")
 		})
@@ -191,7 +190,7 @@ func TestAdoptedCheckEndsWhenItsClientReturns(t *testing.T) {
 }
 
 func TestProbeResumesAfterRestart(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	cluster, sites := upToDate(t, 1)
 	m := startMock(t)

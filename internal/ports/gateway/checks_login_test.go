@@ -6,13 +6,12 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/decoy"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 func TestCheckFailsClosed(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	const instance = "/v1/services/web/a?namespace=inside"
 	for name, lose := range map[string]func(*testing.T, *site, admin.Users, string) error{
@@ -46,13 +45,13 @@ func TestCheckFailsClosed(t *testing.T) {
 
 func awaitWebHealth(t *testing.T, s *site, c *decoy.Cluster, want string) {
 	t.Helper()
-	poll.Eventually(t, "an instance with "+want, func() bool {
+	testkit.Eventually(t, "an instance with "+want, func() bool {
 		return strings.Contains(s.ask(t, "GET /v1/services/web?namespace=inside", "", "Authorization: Bearer "+c.Administrator).body, want)
 	})
 }
 
 func TestProbeFailsClosedAndResumesWithNewToken(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	c, m := decoy.Start(t, 2), startMock(t)
 	s, unchecked, member := serve(t, c.Cluster, 0), serveWith(t, c.Cluster, 1, nil), "Authorization: Bearer "+c.Member

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -78,7 +78,7 @@ func await(t *testing.T, d *recipes.Discovery, health recipes.Health, note strin
 
 // The server that has the session asks the instance, and writes only what has changed. The next server that gets the session goes on.
 func TestAServerChecksInstances(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	t.Parallel()
 	cluster, sites := upToDate(t, 2)
 	m, d := startMock(t), discovery(t, cluster)

@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // longRequests has a request for each route that streams events or waits.
@@ -37,7 +37,7 @@ var longRequests = map[string]string{
 //
 // It counts goroutines, so it must not run in parallel with other tests.
 func TestEveryStreamEndsWithItsConnection(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	const hop, setup = 250 * time.Microsecond, 20 * time.Millisecond // a message takes two hops
 	for route, path := range longRequests {
 		t.Run(route, func(t *testing.T) {

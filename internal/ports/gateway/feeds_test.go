@@ -12,8 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 func (e *events) want(t *testing.T, part string) event {
@@ -54,7 +54,7 @@ func TestFollowersShareAFeed(t *testing.T) {
 				}
 				all = append(all, joined)
 			}
-			poll.Eventually(t, "one watch serves all", func() bool { return s.server.Status().Watches == before+1 })
+			testkit.Eventually(t, "one watch serves all", func() bool { return s.server.Status().Watches == before+1 })
 		})
 	}
 }
@@ -73,7 +73,7 @@ func TestResumedWatchesJoinTheLiveFeed(t *testing.T) {
 		for _, id := range ids {
 			resumed = append(resumed, s.follow(t, path, "Last-Event-ID: "+id))
 		}
-		poll.Eventually(t, "one watch serves all", func() bool { return s.server.Status().Watches == 1 })
+		testkit.Eventually(t, "one watch serves all", func() bool { return s.server.Status().Watches == 1 })
 		s.ask(t, "PUT /v1/nodes/n", "v4")
 		for i, e := range resumed {
 			for next := i + 1; next <= 4; next++ {

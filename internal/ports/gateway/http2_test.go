@@ -22,10 +22,10 @@ import (
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/internal/service/inprocess"
 	"github.com/coxswain-io/coxswain/internal/service/overload"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/h2window"
 	"github.com/coxswain-io/coxswain/internal/test/support/memnet"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -145,7 +145,7 @@ func (c *stalledClient) statusWithLength(method, path string, length int, endStr
 }
 
 func TestHTTP2UnreadResponsesCountAgainstTheirAddress(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		s, connect := serveFrames(t)
 		s.LimitMultiplexed(16)

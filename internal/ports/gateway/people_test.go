@@ -7,8 +7,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/frontend/deadlock"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -88,7 +88,7 @@ func TestExplainWaitsOnlyToConfirmDeadlocksInSubtree(t *testing.T) {
 			t.Fatal(err)
 		}
 		go recipes.NewLock(c, "/locks/l").Acquire(t.Context())
-		poll.Eventually(t, "a second thread waits", func() bool {
+		testkit.Eventually(t, "a second thread waits", func() bool {
 			names, _, _ := c.Children(t.Context(), "/locks/l")
 			return len(names) == 2
 		})

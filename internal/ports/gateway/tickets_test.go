@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/decoy"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -130,7 +130,7 @@ func repeat(t *testing.T, sites []*site, work func(r *repeater, session string))
 }
 
 func TestRepeatedRequestsGrantOnce(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		_, sites := upToDate(t, 3)
 		for path, limit := range map[string]int32{"/v1/locks/a?": 1, "/v1/semaphores/a?permits=2&": 2} {
@@ -157,7 +157,7 @@ func TestRepeatedRequestsGrantOnce(t *testing.T) {
 }
 
 func TestRepeatedRequestsProcessEachItemOnce(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		_, sites := upToDate(t, 3)
 		repeat(t, sites, func(r *repeater, _ string) {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -94,7 +94,7 @@ var followers = flag.Int("followers", 20, "how many clients TestASlowFollower ha
 
 // A follower that reads nothing holds up no other one, and takes bounded memory. When it reads again, it gets what fits, and a gap for the rest.
 func TestASlowFollower(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		const (
 			writes = 150

@@ -7,8 +7,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -24,7 +24,7 @@ func TestRecordsFollowOnTime(t *testing.T) {
 		await := func(what string, limit time.Duration, records int) {
 			t.Helper()
 			query := new(dns.Msg).SetQuestion("web.service.coxswain.", dns.TypeA)
-			poll.Within(t, limit, what, func() bool { return len(s.respond(query, true, &net.UDPAddr{}).Answer) == records })
+			testkit.Within(t, limit, what, func() bool { return len(s.respond(query, true, &net.UDPAddr{}).Answer) == records })
 		}
 
 		service := recipes.Service{Name: "web", ID: "a", Address: "127.0.0.1:80"}

@@ -17,8 +17,8 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // startProgram runs a program until the test ends. The path of config is its last argument.
@@ -81,9 +81,9 @@ backend web
 		fmt.Sscan(rest, &n)
 		return n
 	}
-	poll.Eventually(t, "all instances", func() bool { return len(running()) == instances })
+	testkit.Eventually(t, "all instances", func() bool { return len(running()) == instances })
 	want, before := running(), queries()
-	poll.Eventually(t, "30 more queries", func() bool {
+	testkit.Eventually(t, "30 more queries", func() bool {
 		if got := running(); !slices.Equal(got, want) {
 			t.Fatalf("servers changed from %q to %q", want, got)
 		}
@@ -122,7 +122,7 @@ stub-zone:
 		"_web._tcp.service.coxswain.": "0 1 80 a.web.service.coxswain.",
 		"web.service.coxswain.":       "0 1 80 a.web.service.coxswain.",
 	} {
-		poll.Eventually(t, "Unbound", func() bool {
+		testkit.Eventually(t, "Unbound", func() bool {
 			response, err := dns.Exchange(new(dns.Msg).SetQuestion(name, dns.TypeSRV), resolver)
 			if err == nil && short(response) != want {
 				t.Errorf("%s: got %s, want %s", name, short(response), want)

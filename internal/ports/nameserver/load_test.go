@@ -13,7 +13,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 var (
@@ -23,7 +23,7 @@ var (
 
 // TestLoad: while 64 goroutines write, and instances come and go, every query gets the right answer.
 func TestLoad(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	const clients, writersEach, askers, instances = 8, 8, 32, 10
 	s := start(t, 3)
 	for i := range instances {

@@ -16,7 +16,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -234,7 +234,7 @@ func (l *modelLink) check() {
 // TestMirrorModel runs a chain of two mirrors through random writes, gaps, restarts and competing
 // mirror processes, and then promotes the end of the chain.
 func TestMirrorModel(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	var partial, gaps int64
 	for seed := range *modelSeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -332,7 +332,7 @@ func (c *cluster) fill(root string, n int) {
 }
 
 func TestMirrorAtLimits(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	source, target := newCluster(t, 1, state.LevelNewest), newCluster(t, 2, state.LevelNewest)
 	source.fill("/app/a", 20_000)
 	target.fill("/app/stale", 110_000) // more than one batch may delete

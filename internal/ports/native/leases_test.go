@@ -13,7 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/kv"
 	"github.com/coxswain-io/coxswain/internal/core/state"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -332,7 +332,7 @@ func TestFreezeDistinguishesLocksFromLeasedKeys(t *testing.T) {
 }
 
 func TestFailoverKeepsLargestLease(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	source, standby := newCluster(t, 1, state.LevelNewest), newCluster(t, 2, state.LevelNewest)
 	source.etcd(kv.Op{Kind: kv.Grant, Lease: 7, TTL: 86400})
 	for i := range znode.MaxEphemeralsPerOwner {

@@ -15,9 +15,8 @@ import (
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/service/overload"
 	"github.com/coxswain-io/coxswain/internal/standby"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
@@ -25,7 +24,7 @@ import (
 
 // The standby's old nodes come last in path order, and fill the quota that the new ones need.
 func TestMirrorFitsWithinQuotaOfSource(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	const nodes, size = 8, 400 << 10
 	superUser := filepath.Join(t.TempDir(), "super-user")
 	must(t, os.WriteFile(superUser, []byte("root:secret"), 0o600))
@@ -81,7 +80,7 @@ func TestMirrorFitsWithinQuotaOfSource(t *testing.T) {
 				change(t, from, &Mirror{Source: source, Target: target, Timeout: time.Minute})
 				start(t, source, target)
 				awaitNode(t, to, fmt.Sprint(root, "/a/", nodes-1), true)
-				poll.Eventually(t, "the standby follows", func() bool {
+				testkit.Eventually(t, "the standby follows", func() bool {
 					_, state := stateOf(t, to)
 					return state == standby.Following
 				})
@@ -91,7 +90,7 @@ func TestMirrorFitsWithinQuotaOfSource(t *testing.T) {
 }
 
 func TestMirrorFitsWithinMemoryOfSource(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		const size = 256 << 10
 		// A server's heap is its data and a fixed overhead, which no two servers have in common.
@@ -133,13 +132,13 @@ func TestMirrorFitsWithinMemoryOfSource(t *testing.T) {
 		_, _, err := from.MoveTree(t.Context(), root+"/z", root+"/a")
 		must(t, err)
 		awaitNode(t, to, strings.Replace(last, "/z/", "/a/", 1), true)
-		poll.Eventually(t, "the standby follows", func() bool {
+		testkit.Eventually(t, "the standby follows", func() bool {
 			_, state := stateOf(t, to)
 			return state == standby.Following && !target.Server(0).Status().LowMemory
 		})
 
 		wantFull := func(when string, want bool) {
-			poll.Eventually(t, fmt.Sprintf("%s, full is %t", when, want), func() bool { return target.Server(0).Status().LowMemory == want })
+			testkit.Eventually(t, fmt.Sprintf("%s, full is %t", when, want), func() bool { return target.Server(0).Status().LowMemory == want })
 		}
 		ofTarget.Store(42 << 20)
 		wantFull("beyond three quarters of the limit", true)

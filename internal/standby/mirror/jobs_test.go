@@ -21,9 +21,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -201,14 +200,14 @@ func (s *jobSite) requeue() (ids []string, err error) {
 }
 
 func (s *jobSite) setQuota(nodes int64) {
-	poll.Eventually(s.T, "the quota to change", func() bool {
+	testkit.Eventually(s.T, "the quota to change", func() bool {
 		return admin.ChangeQuota(s.Context(), s.c, queuesRoot, func(q *access.Quota) { q.Nodes.Hard = nodes }) == nil
 	})
 }
 
 func (s *jobSite) schedule() {
 	q := recipes.NewQueue(s.c, countedQueue)
-	poll.Eventually(s.T, "the schedules", func() bool {
+	testkit.Eventually(s.T, "the schedules", func() bool {
 		return q.Schedule(s.Context(), "all", "*/2 * * * * *", "Europe/Berlin", []byte("all-"), recipes.RunMissed()) == nil &&
 			q.Schedule(s.Context(), "latest", "*/3 * * * * *", "", []byte("latest-")) == nil
 	})
@@ -262,7 +261,7 @@ func (s *jobSite) work(prefix string, rounds int, halfway func()) {
 			q := recipes.NewQueue(s.c, []string{countedQueue, batchedQueue}[s.intN(2)])
 			s.note("pause", q.Pause(s.Context()))
 			pause()
-			poll.Eventually(s.T, "the queue to resume", func() bool { return q.Resume(s.Context()) == nil })
+			testkit.Eventually(s.T, "the queue to resume", func() bool { return q.Resume(s.Context()) == nil })
 		},
 	}, rounds)
 	for total := len(faults); len(faults) > 0; {
@@ -283,13 +282,13 @@ func (s *jobSite) drain() {
 	q := recipes.NewQueue(s.c, countedQueue)
 	must(s.T, errors.Join(q.Resume(s.Context()), recipes.NewQueue(s.c, batchedQueue).Resume(s.Context())))
 	end := time.Now()
-	poll.Eventually(s.T, "the schedules to catch up", func() bool {
+	testkit.Eventually(s.T, "the schedules to catch up", func() bool {
 		schedules, err := q.Schedules(s.Context())
 		return err == nil && schedules[0].Next.After(end) && schedules[1].Next.After(end)
 	})
 	must(s.T, errors.Join(q.Unschedule(s.Context(), "all"), q.Unschedule(s.Context(), "latest")))
 	empty := 0 // a job that moves can be missing from one listing
-	poll.Eventually(s.T, "the queues to drain", func() bool {
+	testkit.Eventually(s.T, "the queues to drain", func() bool {
 		empty++
 		if left, err := s.requeue(); err != nil || len(left) > 0 {
 			empty = 0
@@ -326,7 +325,7 @@ func (s *jobSite) drain() {
 // and the quota is full. Halfway, the standby stops following. It is then promoted and treated alike.
 // TestReleasedClustersOpen in internal/test/golden covers the jobs that earlier releases stored.
 func TestJobsSurviveKillsAndAPromotion(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	defer slog.SetLogLoggerLevel(slog.SetLogLoggerLevel(slog.LevelError + 1)) // hundreds of jobs fail
 	for seed := range *jobSeeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

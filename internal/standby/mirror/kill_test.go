@@ -15,9 +15,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -210,7 +209,7 @@ func (k *killTest) run(t *testing.T, seed uint64, more func(round int) bool) {
 		final[w] = len(k.zxids[w])
 		transactions += final[w]
 	}
-	poll.Eventually(t, "convergence", func() bool {
+	testkit.Eventually(t, "convergence", func() bool {
 		cut, err := k.sample(ctx, to)
 		must(t, err)
 		return cut == final
@@ -226,7 +225,7 @@ func (k *killTest) run(t *testing.T, seed uint64, more func(round int) bool) {
 }
 
 func TestKillsOnVirtualTime(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		source, target := servertest.StartVirtual(t, 3), servertest.StartVirtual(t, 3)
 		k := killTest{source: configOf(source), target: configOf(target), pause: 50 * time.Millisecond}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/ports/etcd"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -101,7 +101,7 @@ func TestMirrorAddsLeasesOnceStandbyHasLevel(t *testing.T) {
 	}
 
 	must(t, target.Server(0).RaiseLevel(t.Context(), uint64(state.LevelNewest)))
-	poll.Eventually(t, "a copy with leases", func() bool {
+	testkit.Eventually(t, "a copy with leases", func() bool {
 		record, err := Find(t.Context(), to, "/etcd")
 		return err == nil && record.Checkpoint.Leases && record.Checkpoint.Complete()
 	})

@@ -15,9 +15,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/standby"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
@@ -73,7 +72,7 @@ func start(t testing.TB, source, target Side) *running {
 
 func (r *running) await(t testing.TB, text string) {
 	t.Helper()
-	poll.Eventually(t, "an event with "+text, func() bool {
+	testkit.Eventually(t, "an event with "+text, func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return slices.ContainsFunc(r.events, func(e string) bool { return strings.Contains(e, text) })
@@ -111,7 +110,7 @@ func create(t testing.TB, c *client.Client, path string, opts ...client.CreateOp
 
 func awaitNode(t testing.TB, c *client.Client, path string, want bool) {
 	t.Helper()
-	poll.Eventually(t, fmt.Sprintf("%s exists: %t", path, want), func() bool {
+	testkit.Eventually(t, fmt.Sprintf("%s exists: %t", path, want), func() bool {
 		_, exists, err := c.Exists(t.Context(), path)
 		return err == nil && exists == want
 	})
@@ -198,7 +197,7 @@ func TestMirrorReportsOutageAndRecovers(t *testing.T) {
 }
 
 func TestFailedStartIsAProblemOfTheTarget(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		wantProblem := func(when string, want bool) {
@@ -276,7 +275,7 @@ func TestLagIncludesDelayOfBatchInTarget(t *testing.T) {
 
 // A batch that is complete in the source can leave the target incomplete.
 func TestMirrorAnnouncesFollowingOnlyIfTargetIsComplete(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	bubble.Test(t, func(t *testing.T) {
 		p := newPair(t)
 		// Each level holds copies of the previous one. The last has more nodes than two batches may delete.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/standby"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -64,7 +64,7 @@ func TestWriteOutlastsUndoneSwitch(t *testing.T) {
 			_, err := p.from.Set(client.WithRetryFor(t.Context(), time.Minute), root, nil)
 			result <- err
 		}()
-		poll.Eventually(t, "a rejection", func() bool {
+		testkit.Eventually(t, "a rejection", func() bool {
 			record, _ := stateOf(t, p.from)
 			return record.Rejected > 0
 		})
@@ -103,7 +103,7 @@ func TestBlockingRecipesOutlastUndoneSwitch(t *testing.T) {
 				results <- err
 			}()
 		}
-		poll.Eventually(t, "a rejection of each call", func() bool {
+		testkit.Eventually(t, "a rejection of each call", func() bool {
 			record, _ := stateOf(t, p.from)
 			return record.Rejected >= int64(len(calls))
 		})

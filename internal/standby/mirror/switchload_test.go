@@ -17,11 +17,11 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/support/child"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -172,14 +172,14 @@ func TestSwitchesOfProcesses(t *testing.T) {
 	measure := func(f func()) (pause time.Duration) {
 		measured++
 		for name, l := range loads {
-			poll.Eventually(t, name+" has written", func() bool { return l.acknowledged() >= measured*writesBetween })
-			poll.Eventually(t, name+" has a holder", func() bool { return !stubborn.Load() || l.holding.Load() > 0 })
+			testkit.Eventually(t, name+" has written", func() bool { return l.acknowledged() >= measured*writesBetween })
+			testkit.Eventually(t, name+" has a holder", func() bool { return !stubborn.Load() || l.holding.Load() > 0 })
 		}
 		began := time.Now()
 		f()
 		ended := time.Now()
 		for name, l := range loads {
-			poll.Eventually(t, name+" writes again", func() bool {
+			testkit.Eventually(t, name+" writes again", func() bool {
 				own, resumed := l.pauseSince(began, ended)
 				pause = max(pause, own)
 				return resumed

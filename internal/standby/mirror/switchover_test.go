@@ -13,8 +13,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/standby"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -40,7 +40,7 @@ func wantReadOnly(t *testing.T, c *client.Client, detail string) {
 
 func awaitState(t *testing.T, c *client.Client, want standby.State) {
 	t.Helper()
-	poll.Eventually(t, "the state "+string(want), func() bool {
+	testkit.Eventually(t, "the state "+string(want), func() bool {
 		m, err := Find(t.Context(), c, root)
 		return err == nil && standby.StateOf(&m, time.Now()) == want
 	})
@@ -176,7 +176,7 @@ func TestSwitchThawsAfterFailure(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				wait := switchInBackground(ctx, m)
-				poll.Eventually(t, "the holder is disconnected", func() bool {
+				testkit.Eventually(t, "the holder is disconnected", func() bool {
 					state, _ := holder.State()
 					return state != client.Connected
 				})

@@ -20,10 +20,10 @@ import (
 	upstream "k8s.io/apiserver/pkg/storage/testing"
 	"k8s.io/utils/clock"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // The upstream tests assume these prefixes of keys and stored values.
@@ -109,7 +109,7 @@ func (f *fixture) compact(ctx context.Context, t *testing.T, resourceVersion str
 		version, _, compacted, err = etcd3.Compact(ctx, f.client.Client, version, revision)
 		check(t, err)
 	}
-	poll.Eventually(t, "the storage sees the compaction", func() bool { return f.CompactRevision() == revision })
+	testkit.Eventually(t, "the storage sees the compaction", func() bool { return f.CompactRevision() == revision })
 }
 
 // checkStored requires that the server holds a pod under key.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/test/process"
-	"github.com/coxswain-io/coxswain/internal/test/resident"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // Processes is how the servers' processes have grown, where /proc tells: a leak shows as a slope over hours. A restart begins
@@ -49,7 +49,7 @@ func (p *Processes) measure(c *process.Cluster) {
 
 // measure reads the resident memory and the open descriptors of a process.
 func measure(pid int) (sample, bool) {
-	rss, rssErr := resident.Bytes(pid)
+	rss, rssErr := testkit.ResidentBytes(pid)
 	open, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", pid))
 	return sample{at: time.Now(), rss: rss >> 10, open: len(open)}, rssErr == nil && err == nil
 }

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/resident"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 const (
@@ -151,7 +151,7 @@ func (r *run) disturbResidents(ctx context.Context) (stop func()) {
 // checkPeaks checks that each server would have fit a container that gives it its limit by default.
 func (r *run) checkPeaks() {
 	for i := range r.Servers {
-		peak, err := resident.PeakBytes(r.site.cluster.PID(i))
+		peak, err := testkit.PeakResidentBytes(r.site.cluster.PID(i))
 		if err != nil {
 			continue // it has exited, which the round reports
 		}

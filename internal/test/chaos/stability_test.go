@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/resident"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 var binaries = flag.String("stability.bin", "../../../bin", "directory with the coxswain and cox that BenchmarkStability runs")
@@ -149,7 +149,7 @@ func (s scenario) catchUp() {
 	began := time.Now()
 	s.must(s.up(s.follower), s.awaitWritable(s.Context()))
 	s.ReportMetric(time.Since(began).Seconds(), "catchup-s")
-	peak, err := resident.PeakBytes(s.cluster.PID(s.leader))
+	peak, err := testkit.PeakResidentBytes(s.cluster.PID(s.leader))
 	s.must(err)
 	s.ReportMetric(float64(peak)/1e6, "leader-peak-MB")
 }

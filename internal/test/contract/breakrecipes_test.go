@@ -10,7 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -66,7 +66,7 @@ func (s *scenario) holders() (all []crossing) {
 	} {
 		old := must(acquire("/" + name))
 		all = append(all, nothingLost(func() {
-			poll.Eventually(s, "the loss of the "+name, func() bool { return old.Err() != nil })
+			testkit.Eventually(s, "the loss of the "+name, func() bool { return old.Err() != nil })
 			gate := recipes.NewZnodeGate(c, "/gate")
 			s.ok(name, gate.Admit(ctx, name, must(acquire("/"+name)).Fence()))
 			s.want(name, gate.Admit(ctx, name, old.Fence()), recipes.ErrFenced)
@@ -96,7 +96,7 @@ func (s *scenario) partitioner() crossing {
 	old := <-owned.C()
 	return nothingLost(func() {
 		s.wantFenced("partition", old)
-		poll.Eventually(s, "the loss of the partition", func() bool { return old.Err() != nil })
+		testkit.Eventually(s, "the loss of the partition", func() bool { return old.Err() != nil })
 		_ = old.Release(s.ctx) // it is lost
 		select {
 		case next, open := <-owned.C():
@@ -151,9 +151,9 @@ func (s *scenario) followers() crossing {
 	set("kept")
 	configs, values, cache := must(config.Watch(ctx)), must(value.Watch(ctx)), must(recipes.NewCache(ctx, c, "/followed"))
 	await := func(text string) {
-		poll.Eventually(s, "the configuration "+text, func() bool { v, _ := configs.Value(); return v.Value == text })
-		poll.Eventually(s, "the value "+text, func() bool { v, _ := values.State(); return v.Value == text })
-		poll.Eventually(s, "the cached node "+text, func() bool {
+		testkit.Eventually(s, "the configuration "+text, func() bool { v, _ := configs.Value(); return v.Value == text })
+		testkit.Eventually(s, "the value "+text, func() bool { v, _ := values.State(); return v.Value == text })
+		testkit.Eventually(s, "the cached node "+text, func() bool {
 			view, _ := cache.View()
 			cached, _ := view.Get("/followed/value")
 			return cached.Stat == must(c.Get(ctx, "/followed/value")).Stat
@@ -197,11 +197,11 @@ func (s *scenario) registrations() crossing {
 	before, session := s.operator.LastZxid(), s.operator.Session().ID
 	return nothingLost(func() {
 		if s.operator.Session().ID == session { // to a session that survives, the reset has deleted its nodes
-			poll.Eventually(s, "the loss of both", func() bool { return member.Err() != nil && instance.Err() != nil })
+			testkit.Eventually(s, "the loss of both", func() bool { return member.Err() != nil && instance.Err() != nil })
 			return
 		}
-		poll.Eventually(s, "the member", func() bool { all, _ := members.Members(); return len(all) == 1 && all[0].Joined > before })
-		poll.Eventually(s, "the instance", func() bool { all, _ := discovery.Instances(); return len(all) == 1 && all[0].Zxid > before })
+		testkit.Eventually(s, "the member", func() bool { all, _ := members.Members(); return len(all) == 1 && all[0].Joined > before })
+		testkit.Eventually(s, "the instance", func() bool { all, _ := discovery.Instances(); return len(all) == 1 && all[0].Zxid > before })
 	})
 }
 

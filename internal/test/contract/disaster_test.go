@@ -12,9 +12,9 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/core/state"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // A disaster replaces the cluster at the clients' addresses by an earlier copy of its data.
@@ -120,7 +120,7 @@ func (d *disaster) newCluster(at process.Place) *process.Cluster {
 	c, err := process.StartAt(d.Context(), filepath.Join(*binDir, "coxswain"), d.TempDir(), []process.Place{at})
 	d.ok(err)
 	d.Cleanup(func() { c.Close() })
-	poll.Eventually(d, "the newest level", func() bool {
+	testkit.Eventually(d, "the newest level", func() bool {
 		status, err := c.Status(d.Context(), 0)
 		return err == nil && status.Level == uint64(state.LevelNewest)
 	})
@@ -141,7 +141,7 @@ func (d *disaster) addLostMember() {
 	defer member.Wait()
 	defer kill()
 	d.ok(member.Start())
-	poll.Eventually(d, "the new member", func() bool {
+	testkit.Eventually(d, "the new member", func() bool {
 		conn, err := net.Dial("tcp", place.Raft)
 		return err == nil && conn.Close() == nil
 	})
@@ -167,7 +167,7 @@ func (d *disaster) dial(at *process.Cluster) *client.Client {
 func (d *disaster) awaitSession(c *client.Client) {
 	ctx, cancel := context.WithTimeout(d.Context(), long)
 	defer cancel()
-	poll.Eventually(d, "a session", func() bool { return c.Sync(ctx) == nil })
+	testkit.Eventually(d, "a session", func() bool { return c.Sync(ctx) == nil })
 }
 
 func (d *disaster) run(program string, args ...string) string {

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 var (
@@ -204,7 +204,7 @@ func (d *drill) succeed(r result) {
 // await waits for something that p must bring about.
 func (d *drill) await(p *process, what string, done func() bool) {
 	deadline := time.Now().Add(patience)
-	d.must(poll.Wait(d.t.Context(), func() bool {
+	d.must(testkit.Wait(d.t.Context(), func() bool {
 		hopeless := !p.running() || time.Now().After(deadline)
 		if done() {
 			return true

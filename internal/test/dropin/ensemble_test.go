@@ -25,7 +25,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute/datadir"
 	"github.com/coxswain-io/coxswain/internal/test/chaos"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/internal/test/support/zookeeperserver"
 )
 
@@ -247,7 +247,7 @@ func (j *job) awaitExit(status int, text string) {
 
 func (l *lab) await(what string, done func() bool) {
 	l.Helper()
-	poll.Within(l, 3*time.Minute, what, done)
+	testkit.Within(l, 3*time.Minute, what, done)
 }
 
 // show prints what an operator would type.

@@ -14,8 +14,8 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/resident"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 var (
@@ -131,6 +131,6 @@ func (e *ensemble) writeOnce(c *juteclient.Client) {
 
 // peakMiB returns the peak resident set size, or 0 once the job has exited.
 func (j *job) peakMiB() float64 {
-	peak, _ := resident.PeakBytes(j.Process.Pid)
+	peak, _ := testkit.PeakResidentBytes(j.Process.Pid)
 	return float64(peak) / (1 << 20)
 }

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // bootTimeout bounds a boot or a shutdown on a busy host.
@@ -101,7 +101,7 @@ func (m *Machine) start() {
 		cancel()
 		close(m.exited)
 	}()
-	err = poll.Wait(ctx, func() bool {
+	err = testkit.Wait(ctx, func() bool {
 		if m.init = findSystemd(m.nspawn.Process.Pid); m.init == 0 {
 			return false
 		}

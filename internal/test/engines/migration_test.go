@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 const ensembleHosts = `127.0.0.1 localhost machine
@@ -94,7 +94,7 @@ func connect(t *testing.T, machines []*Machine) {
 // await runs a script until it succeeds.
 func (m *Machine) await(script string) {
 	m.t.Helper()
-	poll.Within(m.t, 2*time.Minute, script, func() bool {
+	testkit.Within(m.t, 2*time.Minute, script, func() bool {
 		_, err := m.Try(script + " || { sleep 0.5; false; }")
 		return err == nil
 	})

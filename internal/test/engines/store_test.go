@@ -14,8 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/resident"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // storeCommands start member {n} of three with default settings. The sandbox has its own ports.
@@ -58,7 +57,7 @@ func (s *store) start(servers ...int) {
 		check(s.t, s.servers[i].Start())
 	}
 	for _, i := range servers {
-		poll.Within(s.t, bootTimeout, storeURLs[i]+" serves reads", func() bool {
+		testkit.Within(s.t, bootTimeout, storeURLs[i]+" serves reads", func() bool {
 			return s.call(i, func(ctx context.Context, c *clientv3.Client) error {
 				_, err := c.Get(ctx, "ready")
 				return err
@@ -87,14 +86,14 @@ func (s *store) stop(i int, signal os.Signal) {
 // measure updates peakBytes. It fails the test if a server has exited.
 func (s *store) measure() {
 	for _, server := range s.servers {
-		peak, err := resident.PeakBytes(server.Process.Pid)
+		peak, err := testkit.PeakResidentBytes(server.Process.Pid)
 		check(s.t, err)
 		s.peakBytes = max(s.peakBytes, peak)
 	}
 }
 
 func (s *store) leader() (i int) {
-	poll.Eventually(s.t, "the store has a leader", func() (leads bool) {
+	testkit.Eventually(s.t, "the store has a leader", func() (leads bool) {
 		i = (i + 1) % len(s.servers)
 		check(s.t, s.call(i, func(ctx context.Context, c *clientv3.Client) error {
 			status, err := c.Status(ctx, storeURLs[i])

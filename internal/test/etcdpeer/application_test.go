@@ -16,7 +16,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 const (
@@ -114,7 +114,7 @@ func startApplication(t *testing.T, c client, root *clientv3.Client) *applicatio
 	events := retry(t, func() (eventSource, error) { return c.watch(ctx, a.keys) })
 	a.streams.Go(func() { a.record("watch", a.follow(events)) })
 	a.streams.Go(func() { a.record("lock", a.awaitLock(ctx)) })
-	poll.Eventually(t, "the lock has a waiter", func() bool { return len(a.list(a.lockName)) == 2 })
+	testkit.Eventually(t, "the lock has a waiter", func() bool { return len(a.list(a.lockName)) == 2 })
 	a.requests.Go(func() {
 		for sleep.For(requesting, requestEvery) == nil {
 			a.request("writes", a.write)
@@ -225,7 +225,7 @@ func retry[T any](t *testing.T, call func() (T, error)) (result T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	var err error
-	expired := poll.Wait(ctx, func() bool {
+	expired := testkit.Wait(ctx, func() bool {
 		result, err = call()
 		return err == nil
 	})

@@ -13,7 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
-	"github.com/coxswain-io/coxswain/internal/test/resident"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // BenchmarkLeasesAndWatches keeps 10,000 leases alive for two TTLs through one server with a memory
@@ -48,7 +48,7 @@ func BenchmarkLeasesAndWatches(b *testing.B) {
 	<-time.After(2 * ttl * time.Second)
 	close(release)
 	running.Wait()
-	b.ReportMetric(float64(must(resident.PeakBytes(cluster.PID(0)))>>20), "peak-MiB")
+	b.ReportMetric(float64(must(testkit.PeakResidentBytes(cluster.PID(0)))>>20), "peak-MiB")
 	b.ReportMetric(0, "ns/op")
 }
 
@@ -73,7 +73,7 @@ func BenchmarkLargePuts(b *testing.B) {
 			}
 			running.Wait()
 			b.ReportMetric(float64(failed.Load()), "rejected")
-			b.ReportMetric(float64(must(resident.PeakBytes(cluster.PID(0)))>>20), "peak-MiB")
+			b.ReportMetric(float64(must(testkit.PeakResidentBytes(cluster.PID(0)))>>20), "peak-MiB")
 		})
 	}
 }

@@ -23,10 +23,10 @@ import (
 
 	coxswain "github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // fill writes n keys of 100 bytes, and gives every hundredth a lease of its own.
@@ -54,7 +54,7 @@ func TestInteropImportKeepsLocksAndLimits(t *testing.T) {
 	held := concurrency.NewMutex(session, "lock")
 	must(0, held.Lock(ctx))
 	session.Orphan()
-	poll.Eventually(t, "the lease to age", func() bool { return must(theirs.TimeToLive(ctx, session.Lease())).TTL < 3595 })
+	testkit.Eventually(t, "the lease to age", func() bool { return must(theirs.TimeToLive(ctx, session.Lease())).TTL < 3595 })
 
 	s := &shell{T: t, env: []string{"COXSWAIN_SERVERS=" + cluster.Addrs()[0]}}
 	command := "coxswain import --from-etcd http://" + source[0]
@@ -122,8 +122,8 @@ func TestInteropImportNoticesRunningClients(t *testing.T) {
 	gone := func(c *clientv3.Client) func() bool {
 		return func() bool { return must(c.Get(ctx, "brief")).Count == 0 }
 	}
-	interrupt(func(*os.Process) { poll.Eventually(t, "the lease to expire in etcd", gone(theirs)) }, "both sides agree")
-	poll.Eventually(t, "the imported lease to expire", gone(ours))
+	interrupt(func(*os.Process) { testkit.Eventually(t, "the lease to expire in etcd", gone(theirs)) }, "both sides agree")
+	testkit.Eventually(t, "the imported lease to expire", gone(ours))
 	want, got := must(theirs.Get(ctx, "", clientv3.WithPrefix())), must(ours.Get(ctx, "", clientv3.WithPrefix()))
 	if fmt.Sprint(got.Kvs) != fmt.Sprint(want.Kvs) || len(must(ours.Leases(ctx)).Leases) != 200 {
 		t.Errorf("the cluster's %d keys or its leases differ from etcd's %d", got.Count, want.Count)

@@ -21,9 +21,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // lockPrefix starts the keys of locks. The generator creates no such key.
@@ -192,7 +192,7 @@ func (m *mover) startMirror() bool {
 // waitForStandby waits until the standby has the last write of addLeases, in a complete copy.
 func (m *mover) waitForStandby() {
 	s, standby := &shell{T: m.T}, dial(m, m.standbyAddrs...)
-	poll.Eventually(m, "the standby to catch up", func() bool {
+	testkit.Eventually(m, "the standby to catch up", func() bool {
 		r, err := standby.Get(m.Context(), keys[3])
 		return err == nil && len(r.Kvs) == 1 && r.Kvs[0].Lease == m.lastLease &&
 			s.command("cox -s "+m.standby.Addrs()[0]+" mirror status --max-lag 1m").Run() == nil
@@ -214,7 +214,7 @@ func (m *mover) failOver() bool {
 // removes from etcd what must be gone, and pairs the remaining leases with their successors.
 func (m *mover) breakHistory(run func()) {
 	ctx, etcd, ours := m.Context(), dial(m, m.etcd.addrs...), dial(m, m.ours.addrs...)
-	poll.Eventually(m, "a lease to age by more than the rounding error", func() bool {
+	testkit.Eventually(m, "a lease to age by more than the rounding error", func() bool {
 		lease := must(ours.TimeToLive(ctx, clientv3.LeaseID(m.lastLease)))
 		return lease.TTL < lease.GrantedTTL-3
 	})

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -89,7 +89,7 @@ func startCluster(t *testing.T, r release, n int) *site {
 	s.must(err)
 	t.Cleanup(func() { s.must(s.cluster.Close()) })
 	if r.level > 1 { // the first release does not report its level
-		poll.Until(ctx, t, "the release's level", func() bool {
+		testkit.Until(ctx, t, "the release's level", func() bool {
 			status, err := s.cluster.Status(ctx, 0)
 			return err == nil && status.Level >= r.level
 		})
@@ -148,7 +148,7 @@ func (s *site) mirror(source *site, path string) {
 	var output strings.Builder
 	mirror.Stdout, mirror.Stderr = &output, &output
 	s.must(mirror.Start())
-	err := poll.Wait(ctx, func() bool {
+	err := testkit.Wait(ctx, func() bool {
 		if _, _, status := s.execute("cox", "get", path); status != 0 {
 			return false
 		}

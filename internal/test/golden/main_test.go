@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 var record = flag.String("golden.record", "", "record testdata using the released coxswain, cox and jobs in this directory")
@@ -143,7 +143,7 @@ func (s *site) start() {
 	s.cluster = cluster
 	s.Cleanup(func() { s.must(cluster.Close()) })
 	if *record != "" { // a release raises the level of a new cluster after it is ready
-		poll.Until(ctx, s, "the release's level", func() bool {
+		testkit.Until(ctx, s, "the release's level", func() bool {
 			status, err := cluster.Status(ctx, 0)
 			return err == nil && status.Level >= s.level
 		})

@@ -11,9 +11,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/resident"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -63,13 +62,13 @@ func TestChargesFollowResidentMemory(t *testing.T) {
 // memory returns the bytes that the server charges its clients, once they exceed before, and its
 // resident memory.
 func (f *fanOut) memory(before int64) (charged, rss int64) {
-	poll.Eventually(f.t, "a report that is not cached", func() bool {
+	testkit.Eventually(f.t, "a report that is not cached", func() bool {
 		status, err := client.Health(f.ctx, client.Config{Servers: f.cluster.Addrs()})
 		require(f.t, err)
 		charged = status.Servers[0].Report.ClientBytes
 		return charged > before
 	})
-	rss, err := resident.Bytes(f.cluster.PID(0))
+	rss, err := testkit.ResidentBytes(f.cluster.PID(0))
 	require(f.t, err)
 	return charged, rss
 }

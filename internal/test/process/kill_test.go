@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 var rounds = flag.Int("kill.rounds", 3, "how often TestKillLeader kills the leader")
@@ -126,7 +126,7 @@ func writers(t *testing.T, ctx context.Context, c *client.Client, cluster *proce
 // acknowledged waits until the writers have been acknowledged n writes.
 func acknowledged(t *testing.T, ctx context.Context, w *process.Writers, n int64) {
 	t.Helper()
-	if poll.Wait(ctx, func() bool { return w.Acknowledged() >= n }) != nil {
+	if testkit.Wait(ctx, func() bool { return w.Acknowledged() >= n }) != nil {
 		t.Fatalf("only %d writes were acknowledged: %v", w.Acknowledged(), w.Stop(context.WithoutCancel(ctx)))
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // members runs coxswain members and returns what it prints and its exit status.
@@ -56,7 +56,7 @@ func refused(t *testing.T, want int, says string, args ...string) {
 // logSays waits until server i's log says something.
 func logSays(t *testing.T, ctx context.Context, cluster *process.Cluster, i int, what string) {
 	t.Helper()
-	if poll.Wait(ctx, func() bool { return strings.Contains(cluster.LogTail(i), what) }) != nil {
+	if testkit.Wait(ctx, func() bool { return strings.Contains(cluster.LogTail(i), what) }) != nil {
 		t.Fatalf("server %d does not say %q: %s", i+1, what, cluster.LogTail(i))
 	}
 }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/process"
-	"github.com/coxswain-io/coxswain/internal/test/resident"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 const (
@@ -26,7 +26,7 @@ const (
 // residentMax returns the most resident memory that server i has had since its start.
 func residentMax(t *testing.T, cluster *process.Cluster, i int) uint64 {
 	t.Helper()
-	peak, err := resident.PeakBytes(cluster.PID(i))
+	peak, err := testkit.PeakResidentBytes(cluster.PID(i))
 	require(t, err)
 	return uint64(peak)
 }

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 func TestPreferredLeaderReturnsAfterRestart(t *testing.T) {
@@ -26,7 +26,7 @@ func TestPreferredLeaderReturnsAfterRestart(t *testing.T) {
 	awaitLeader := func(want int, err error) {
 		t.Helper()
 		require(t, err)
-		poll.Until(ctx, t, fmt.Sprintf("server %d to lead", want+1), func() bool {
+		testkit.Until(ctx, t, fmt.Sprintf("server %d to lead", want+1), func() bool {
 			got, err := cluster.Leader(ctx)
 			return err == nil && got == want
 		})

@@ -15,8 +15,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -57,7 +57,7 @@ func TestEveryCallReportsAnExpiredOrRevokedCredential(t *testing.T) {
 	}
 	s.run(nil, "coxswain", "tls", "client", s.certs, "certificate")
 	s.installCertificates(0, time.Hour)
-	poll.Eventually(s, "the late renewal to take effect", func() bool { return s.getWithin(renewing, time.Second) == nil })
+	testkit.Eventually(s, "the late renewal to take effect", func() bool { return s.getWithin(renewing, time.Second) == nil })
 }
 
 // getWithin returns the error of one read.
@@ -133,7 +133,7 @@ func (s *site) startCalls(users ...string) map[*worker]int {
 		w = s.newWorker("go", user, 0)
 		calls[w] = s.startGoCalls(w)
 	}
-	poll.Eventually(s, "every client to wait for the lock", func() bool { return len(s.contenders(admin)) == 1+len(calls) })
+	testkit.Eventually(s, "every client to wait for the lock", func() bool { return len(s.contenders(admin)) == 1+len(calls) })
 	return calls
 }
 
@@ -147,7 +147,7 @@ func (s *site) awaitFailures(calls map[*worker]int) {
 		}
 	}()
 	for w, n := range calls {
-		poll.Eventually(s, "the calls of "+w.name, func() bool { return strings.Count(string(s.read(w.log.Name())), "AuthFailed") >= n })
+		testkit.Eventually(s, "the calls of "+w.name, func() bool { return strings.Count(string(s.read(w.log.Name())), "AuthFailed") >= n })
 	}
 }
 

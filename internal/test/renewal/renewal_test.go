@@ -18,8 +18,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -85,7 +85,7 @@ func TestClientsKeepWorkingAfterAFaultyRenewal(t *testing.T) {
 	s.issueCertificates()
 	faulty := filepath.Join(s.certs, "client-certificate")
 	s.install("client-certificate.pem", s.read(faulty+".pem"), s.read(faulty+".key"))
-	poll.Eventually(t, "the servers to log rejected handshakes", func() bool {
+	testkit.Eventually(t, "the servers to log rejected handshakes", func() bool {
 		logs := ""
 		for i := range servers {
 			logs += string(s.read(s.cluster.LogFile(i)))
@@ -136,7 +136,7 @@ func (s *site) startWork(users []string) (checkLogs, finish func()) {
 		}
 		return all
 	}
-	poll.Eventually(t, "every worker to hold and wait", func() bool {
+	testkit.Eventually(t, "every worker to hold and wait", func() bool {
 		return !allFinished(0) && len(s.contenders(admin)) == 1+2*len(workers)
 	})
 	contenders := s.contenders(admin)
@@ -147,7 +147,7 @@ func (s *site) startWork(users []string) (checkLogs, finish func()) {
 			t.Errorf("the holders and waiters have changed from\n%v to\n%v", contenders, now)
 		}
 		s.check(line.Release(ctx))
-		poll.Eventually(t, "every worker to finish", func() bool { return allFinished(ticks) })
+		testkit.Eventually(t, "every worker to finish", func() bool { return allFinished(ticks) })
 		t.Logf("%d workers saw %d ticks each", len(workers), ticks)
 	}
 }

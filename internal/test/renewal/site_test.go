@@ -20,9 +20,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/network/pemfile"
 	"github.com/coxswain-io/coxswain/internal/test/clients"
 	"github.com/coxswain-io/coxswain/internal/test/process"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 const (
@@ -67,7 +67,7 @@ func (s *site) install(file string, parts ...[]byte) {
 }
 
 func startSite(t *testing.T) *site {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	binaries.Use(t)
 	s := &site{T: t, clientCA: "ca.pem", python: clients.Python(t)}
 	t.Chdir(clients.NodeProject(t))

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // stall makes other opens of file block, as on a stalled network file system. Linux ends the lease
@@ -15,7 +15,7 @@ func (s *site) stall(file string) {
 	f, err := os.OpenFile(file, os.O_RDWR, 0)
 	s.check(err)
 	s.Cleanup(func() { s.check(f.Close()) })
-	poll.Eventually(s, "the readers of "+file+" to close it", func() bool {
+	testkit.Eventually(s, "the readers of "+file+" to close it", func() bool {
 		_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK)
 		return err == nil
 	})

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // connectionBytes is what a connection may cost a server: 30 kB at rest, and half of it once more until it is collected.
@@ -30,7 +30,7 @@ func TestConnectionStorm(t *testing.T) {
 	if err := some(crowd.errs); err != nil {
 		t.Fatal(err)
 	}
-	poll.Within(t, patience, "all are answered, and counted", func() bool {
+	testkit.Within(t, patience, "all are answered, and counted", func() bool {
 		left, err := crowd.each((*guest).answered)
 		if err != nil {
 			t.Fatal(err)
@@ -42,6 +42,6 @@ func TestConnectionStorm(t *testing.T) {
 	s.goOn()
 	s.judge()
 	crowd.leave()
-	poll.Within(t, patience, "the places are free", func() bool { return c.connections() <= steadyClients })
+	testkit.Within(t, patience, "the places are free", func() bool { return c.connections() <= steadyClients })
 	c.agreed()
 }

@@ -15,8 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
-	"github.com/coxswain-io/coxswain/internal/test/resident"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -152,8 +151,8 @@ func TestNoDescriptorAtAll(t *testing.T) {
 		t.Fatal(err)
 	}
 	ended := false
-	poll.Within(t, patience, "it has ended, or is as the others", func() bool {
-		if _, err := resident.Bytes(c.PID(victim)); err != nil {
+	testkit.Within(t, patience, "it has ended, or is as the others", func() bool {
+		if _, err := testkit.ResidentBytes(c.PID(victim)); err != nil {
 			ended = true
 			return true
 		}

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/resident"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 const (
@@ -43,7 +43,7 @@ func (c *cluster) watchMemory() *memory {
 	c.t.Helper()
 	m := &memory{c: c, before: make([]int64, c.Len()), peak: make([]int64, c.Len()), stop: make(chan struct{})}
 	for i := range c.Len() {
-		n, err := resident.Bytes(c.PID(i))
+		n, err := testkit.ResidentBytes(c.PID(i))
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -67,7 +67,7 @@ func (c *cluster) watchMemory() *memory {
 
 func (m *memory) look() {
 	for i := range m.before {
-		if n, err := resident.Bytes(m.c.PID(i)); err == nil {
+		if n, err := testkit.ResidentBytes(m.c.PID(i)); err == nil {
 			m.mu.Lock()
 			m.peak[i] = max(m.peak[i], n)
 			m.mu.Unlock()
@@ -90,7 +90,7 @@ func (m *memory) within(allowed int64, why string) {
 	m.look()
 	m.end()
 	for i := range m.before {
-		now, err := resident.Bytes(m.c.PID(i))
+		now, err := testkit.ResidentBytes(m.c.PID(i))
 		if err != nil {
 			m.c.t.Errorf("server %d: %v: %s", i+1, err, m.c.LogTail(i))
 			continue

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -82,7 +82,7 @@ func TestSlowHandshakes(t *testing.T) {
 	if err := <-honest; err != nil {
 		t.Errorf("a client that came meanwhile: %v", err)
 	}
-	poll.Within(t, patience, "their places are free", func() bool { return c.connections() <= steadyClients })
+	testkit.Within(t, patience, "their places are free", func() bool { return c.connections() <= steadyClients })
 	m.within(int64(n)*connectionBytes+roomBytes, fmt.Sprintf("%d connections", n))
 	s.goOn()
 	s.judge()
@@ -124,7 +124,7 @@ func TestSlowHandshakesInAllPlaces(t *testing.T) {
 		})
 		stormed <- errors.Join(some(crowd.errs), err)
 	}()
-	poll.Within(t, patience, "all places are taken and fought for", func() bool { return cut.Load() > int64(places) })
+	testkit.Within(t, patience, "all places are taken and fought for", func() bool { return cut.Load() > int64(places) })
 	var longest time.Duration
 	for range honest {
 		begin := time.Now()

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // TestManySessionsComeBack: a server with many sessions is killed and starts again. All their clients come back at once, and no
@@ -53,7 +53,7 @@ func TestManySessionsComeBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	begin, expired := time.Now(), 0
-	poll.Within(t, patience, "every session is attached again or has expired", func() bool {
+	testkit.Within(t, patience, "every session is attached again or has expired", func() bool {
 		back := 0
 		expired = 0
 		for _, cl := range clients {

@@ -27,8 +27,8 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/resident"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -123,7 +123,7 @@ func TestSlowLinksCostNoEventConnectionOrLock(t *testing.T) {
 		})
 	}
 	ready.Wait()
-	before, _ := resident.Bytes(s.PID(0))
+	before, _ := testkit.ResidentBytes(s.PID(0))
 	began := time.Now()
 	for first, step := 0, deletedKeys / *deletions; first < deletedKeys; first += step {
 		if _, err := writer.Delete(ctx, key(first), clientv3.WithRange(key(first+step))); err != nil {
@@ -139,7 +139,7 @@ func TestSlowLinksCostNoEventConnectionOrLock(t *testing.T) {
 		kernel = max(kernel, s.kernelBytes())
 	}
 	done.Wait()
-	peak, err := resident.PeakBytes(s.PID(0))
+	peak, err := testkit.PeakResidentBytes(s.PID(0))
 	t.Logf("%d watchers took %.0f s; resident memory went from %d to %d MiB, and sockets took at most %.1f MiB",
 		slowWatchers, time.Since(began).Seconds(), before>>20, peak>>20, float64(kernel)/(1<<20))
 	if err != nil || peak+kernel > 256<<20 {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/checker/workload"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 const (
@@ -54,7 +54,7 @@ func (s *steady) storms() {
 func (s *steady) goOn() {
 	s.t.Helper()
 	before, _ := s.writers.Progress()
-	poll.Within(s.t, patience, "the steady clients", func() bool {
+	testkit.Within(s.t, patience, "the steady clients", func() bool {
 		written, err := s.writers.Progress()
 		return err != nil || written >= before+5*steadyClients
 	})

@@ -19,7 +19,7 @@ import (
 	"github.com/miekg/dns"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 const (
@@ -146,7 +146,7 @@ func (a *application) publishService() error {
 	query := new(dns.Msg).SetQuestion(a.root[1:]+".service.coxswain.", dns.TypeSRV)
 	began := time.Now()
 	for _, addr := range s.addrs["dns"] {
-		err := poll.Wait(ctx, func() bool {
+		err := testkit.Wait(ctx, func() bool {
 			response, err := dns.ExchangeContext(ctx, query, addr)
 			return err == nil && len(response.Answer) > 0
 		})

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // restartADayLater restarts server i as if it had been upgraded 25 hours ago.
@@ -32,7 +32,7 @@ func restartADayLater(ctx context.Context, t *testing.T, cluster *process.Cluste
 // awaitStatus waits until the output of cox status contains words.
 func awaitStatus(ctx context.Context, t *testing.T, cox string, cluster *process.Cluster, words string) {
 	t.Helper()
-	poll.Until(ctx, t, "cox status to say "+words, func() bool {
+	testkit.Until(ctx, t, "cox status to say "+words, func() bool {
 		// It exits with status 1 while a restarted server is catching up.
 		out, _ := coxCommand(ctx, cox, cluster, "status").Output()
 		return strings.Contains(string(out), words)
@@ -62,7 +62,7 @@ func TestLevelRisesByItselfUnlessHeld(t *testing.T) {
 	restartADayLater(ctx, t, cluster, 2)
 	users := connectUsers(ctx, t, cluster, 8, buildProgram(t, releases.Latest, "load"))
 	users.during("automatic raise", func() {
-		poll.Until(ctx, t, "the raise", func() bool {
+		testkit.Until(ctx, t, "the raise", func() bool {
 			status, err := cluster.Status(ctx, 0)
 			return err == nil && status.Level == newestLevel
 		})

@@ -15,7 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/bench/load"
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // A crash is a burst of changes, after which all servers are killed. A watcher that was away during
@@ -203,7 +203,7 @@ func (s *site) awaitIdle() error {
 		return seconds
 	}
 	since, before := time.Now(), cpu()
-	return poll.Wait(s.ctx, func() bool {
+	return testkit.Wait(s.ctx, func() bool {
 		if used := cpu(); used-before > idleCores*window.Seconds() {
 			since, before = time.Now(), used
 		}

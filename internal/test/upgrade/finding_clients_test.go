@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -23,7 +23,7 @@ func (s *site) listContenders() error {
 		return err
 	}
 	go recipes.NewLock(c, lock).Acquire(s.ctx)
-	poll.Until(s.ctx, s.t, "the second thread waits", func() bool {
+	testkit.Until(s.ctx, s.t, "the second thread waits", func() bool {
 		names, _, _ := c.Children(s.ctx, lock)
 		return len(names) == 2
 	})

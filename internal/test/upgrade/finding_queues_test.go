@@ -12,7 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -30,7 +30,7 @@ func (s *site) finishQueue(path string) error {
 func (s *site) awaitReaper(condition func() bool) error {
 	ctx, cancel := context.WithTimeout(s.ctx, 15*time.Second)
 	defer cancel()
-	return poll.Wait(ctx, condition)
+	return testkit.Wait(ctx, condition)
 }
 
 // queuePerRequestBelowSoftLimit uses a quota whose hard limit was lowered below its soft one.

@@ -14,8 +14,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // The servers of a finding.
@@ -235,7 +235,7 @@ func (s *site) writeAtSlowObserver() {
 	link.setMbit(2)
 	before := link.carried.Load()
 	go c.Set(s.ctx, "/", make([]byte, 1_000_000))
-	poll.Until(s.ctx, s.t, "the observer receives a quarter of its write", func() bool {
+	testkit.Until(s.ctx, s.t, "the observer receives a quarter of its write", func() bool {
 		return link.carried.Load()-before >= 250_000
 	})
 }

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // An incident is a workload in which something happens to the cluster while small applications run.
@@ -124,7 +124,7 @@ func (s *site) addObserver() error {
 	place.Through = append(place.Through, "COXSWAIN_JOIN=true")
 	s.cluster.Move(i, place)
 	check(s.t, s.cluster.Run(i))
-	poll.Eventually(s.t, "the observer listens", func() bool {
+	testkit.Eventually(s.t, "the observer listens", func() bool {
 		socket, err := net.Dial("tcp", s.places[i].Raft)
 		return err == nil && socket.Close() == nil
 	})

@@ -16,11 +16,11 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 	"github.com/coxswain-io/coxswain/internal/test/support/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 var memorySeeds = flag.String("upgrade.memory-seeds", "", "the workloads of TestMemoryServesWhatTheReleaseServed, such as 0-9")
@@ -239,7 +239,7 @@ func (s *watchingSession) survive(ctx context.Context, addrs ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	attempts := 0
-	_ = poll.Wait(ctx, func() bool { // err has the cause
+	_ = testkit.Wait(ctx, func() bool { // err has the cause
 		if err != nil {
 			err = s.resume(addrs[attempts%len(addrs)])
 			attempts++

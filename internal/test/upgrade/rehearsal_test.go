@@ -12,9 +12,9 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -211,7 +211,7 @@ func (r *rehearsal) checkOnHold() {
 // writes.
 func (r *rehearsal) awaitLevel(cluster *process.Cluster, want uint64) {
 	for i := range cluster.Len() {
-		poll.Eventually(r.t, fmt.Sprintf("server %d to be at level %d", i+1, want), func() bool {
+		testkit.Eventually(r.t, fmt.Sprintf("server %d to be at level %d", i+1, want), func() bool {
 			status, err := cluster.Status(r.ctx, i)
 			return err == nil && status.Level == want
 		})

@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/support/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // The levels at which this source serves. Older data is raised to floorLevel, the newest level of
@@ -125,7 +125,7 @@ func start(ctx context.Context, t *testing.T, coxswain string, n int, flags ...s
 func startAtLevel(ctx context.Context, t *testing.T, commit string, n int, level uint64) *process.Cluster {
 	t.Helper()
 	cluster := start(ctx, t, releasedServer(t, commit), n)
-	poll.Until(ctx, t, fmt.Sprint("level ", level), func() bool {
+	testkit.Until(ctx, t, fmt.Sprint("level ", level), func() bool {
 		status, err := cluster.Agreed(ctx)
 		return err == nil && max(status.Level, 1) == level // the first release reports none
 	})

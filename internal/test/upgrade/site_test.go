@@ -24,11 +24,10 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
-	"github.com/coxswain-io/coxswain/internal/test/resident"
 	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // runWithin ends a run in which a program waits for something that never comes.
@@ -166,7 +165,7 @@ func (s *site) start() {
 	s.cluster, err = process.StartAt(s.ctx, s.coxswain, s.dataDir(), s.places, flags...)
 	check(s.t, err)
 	s.t.Cleanup(func() { s.cluster.Close() })
-	poll.Until(s.ctx, s.t, "a level that today's client supports", func() bool {
+	testkit.Until(s.ctx, s.t, "a level that today's client supports", func() bool {
 		status, err := s.cluster.Status(s.ctx, 0)
 		return err == nil && status.Level >= floorLevel
 	})
@@ -232,7 +231,7 @@ const executableMiB = 32
 // checkPeak returns an error if server i has ever had more resident memory than its limit. Below
 // 160 MiB, the fifth of the limit that every release reserves does not cover the executable.
 func checkPeak(cluster *process.Cluster, i, limitMiB int) error {
-	peak, err := resident.PeakBytes(cluster.PID(i))
+	peak, err := testkit.PeakResidentBytes(cluster.PID(i))
 	uncoveredMiB := max(0, executableMiB-limitMiB/5)
 	if err == nil && limitMiB > 0 && peak>>20 >= int64(limitMiB+uncoveredMiB) {
 		return fmt.Errorf("server %d used %d MiB, with a limit of %d", i+1, peak>>20, limitMiB)

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/releases"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -50,7 +50,7 @@ func awaitMirrored(ctx context.Context, t *testing.T, cox string, source, standb
 		return nodes, err == nil
 	}
 	var want, got []byte
-	err := poll.Wait(ctx, func() bool {
+	err := testkit.Wait(ctx, func() bool {
 		sourceNodes, sourceComplete := export(source)
 		standbyNodes, standbyComplete := export(standby)
 		if !sourceComplete || !standbyComplete {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/screen"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // The operations of a multi, written anew one by one, are the same operations.
@@ -35,7 +35,7 @@ func FuzzOperations(f *testing.F) {
 // checkShowable fails unless a terminal can show an error.
 func checkShowable(t *testing.T, err error) {
 	t.Helper()
-	if err != nil && strings.ContainsFunc(Escape(err.Error()), screen.Harmful) {
+	if err != nil && strings.ContainsFunc(Escape(err.Error()), testkit.HarmfulRune) {
 		t.Errorf("the error %q cannot be shown", err)
 	}
 }

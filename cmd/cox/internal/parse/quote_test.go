@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/coxswain-io/coxswain/internal/test/screen"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 func TestEscape(t *testing.T) {
@@ -39,7 +39,7 @@ func FuzzEscape(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		got := Escape(s)
-		if !utf8.ValidString(got) || strings.ContainsFunc(got, screen.Harmful) {
+		if !utf8.ValidString(got) || strings.ContainsFunc(got, testkit.HarmfulRune) {
 			t.Errorf("Escape(%q) = %q", s, got)
 		}
 		if got != s && !strings.Contains(got, `\`) {

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/screen"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 func FuzzEncodeJSON(f *testing.F) {
@@ -24,7 +24,7 @@ func FuzzEncodeJSON(f *testing.F) {
 			t.Fatal(err)
 		}
 		body, ok := strings.CutSuffix(string(line), "\n")
-		if !ok || !utf8.ValidString(body) || strings.ContainsFunc(body, screen.Harmful) {
+		if !ok || !utf8.ValidString(body) || strings.ContainsFunc(body, testkit.HarmfulRune) {
 			t.Errorf("encodeJSON of %q is %q", s, line)
 		}
 		var back map[string]string
@@ -55,7 +55,7 @@ func TestJSONRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if body, ok := bytes.CutSuffix(line, []byte("\n")); !ok || strings.ContainsFunc(string(body), screen.Harmful) {
+		if body, ok := bytes.CutSuffix(line, []byte("\n")); !ok || strings.ContainsFunc(string(body), testkit.HarmfulRune) {
 			t.Errorf("%q", line)
 		}
 		var back entry

@@ -17,9 +17,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/migration"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // check returns the findings with the given result.
@@ -165,7 +165,7 @@ func TestTryServesACopyWithItsACLs(t *testing.T) {
 	defer cancel()
 	result := make(chan error, 1)
 	go func() { result <- Try(ctx, r.local, &config, 0, zerolog.New(log)) }()
-	poll.Until(r.ctx, t, "the copy", func() bool { return logged("connect test clients") || len(result) > 0 })
+	testkit.Until(r.ctx, t, "the copy", func() bool { return logged("connect test clients") || len(result) > 0 })
 
 	var c juteclient.Client
 	_, err = c.Connect(addrs[0])

@@ -21,8 +21,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/migration"
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -195,7 +195,7 @@ func TestSwitchWaitsForIntactFilesAndEnsemble(t *testing.T) {
 }
 
 func TestFollowerGivesUpOnDamagedFinalRecord(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	r := newRig(t, false)
 	r.stallSwitch()
 	_, err := r.log.Write(append(jute.AppendString(jute.AppendLong(nil, 1), "record"), 'B'))

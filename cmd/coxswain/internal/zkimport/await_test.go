@@ -7,8 +7,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/health"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/znode"
@@ -35,7 +35,7 @@ func expectServing(t *testing.T, cluster *servertest.Cluster, when string, want 
 		}
 		_ = c.Cut()
 	}
-	poll.Eventually(t, "the problems to be right "+when, func() bool {
+	testkit.Eventually(t, "the problems to be right "+when, func() bool {
 		pending := func(p health.Problem) bool { return p.Code == health.ImportPending }
 		return slices.ContainsFunc(cluster.Server(0).Status().Problems, pending) != want
 	})

@@ -17,10 +17,10 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // patience is how long all the steps in one tab may take on a busy machine.
@@ -254,7 +254,7 @@ func (p *tab) reloads(cause func()) {
 	p.Helper()
 	evaluate[bool](p, `window.old = true`)
 	cause()
-	poll.Until(p.ctx, p.T, "the page to reload", func() bool {
+	testkit.Until(p.ctx, p.T, "the page to reload", func() bool {
 		reloaded, _ := chromedp.Run(p.ctx, chromedp.Evaluate[bool](`!window.old && document.readyState === "complete"`)) // fails during the reload
 		return reloaded
 	})

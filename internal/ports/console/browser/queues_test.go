@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -105,7 +105,7 @@ func failJob(t *testing.T, c *client.Client, queue, dead string) (id string) {
 		_ = recipes.NewQueue(c, queue).Consume(ctx, func(context.Context, *recipes.Delivery) error { return errors.New("card declined") },
 			recipes.WorkerOptions{MaxAttempts: 3, FailedQueue: dead, RetryDelay: time.Millisecond})
 	})
-	poll.Within(t, patience, "the job to fail", func() bool {
+	testkit.Within(t, patience, "the job to fail", func() bool {
 		n, err := recipes.NewQueue(c, dead).Len(ctx)
 		return err == nil && n == 1
 	})

@@ -12,10 +12,10 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
 	"github.com/coxswain-io/coxswain/internal/test/support/child"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // launchWith starts a browser that trusts files.CA. It presents files.Cert to origin, if there is one.
@@ -66,7 +66,7 @@ func TestClientCertificateOverHTTPS(t *testing.T) {
 	config, err := client.LoadTLS(alice.CA, alice.Cert, alice.Key)
 	must(t, err)
 	var c *client.Client
-	poll.Within(t, patience, "the server to start", func() bool {
+	testkit.Within(t, patience, "the server to start", func() bool {
 		c, err = client.Dial(ctx, client.Config{Servers: []string{places[0].Client}, TLS: config})
 		return err == nil
 	})

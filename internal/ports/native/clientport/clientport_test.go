@@ -19,9 +19,9 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/consensus"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/certificates"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 )
 
@@ -271,7 +271,7 @@ func TestBadNewFilesAreNotUsed(t *testing.T) {
 
 // Clients that begin a handshake and never end it are given up after five seconds, and keep nobody waiting until then.
 func TestUnfinishedHandshakesKeepNobodyWaiting(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	s := start(t)
 	var idle []net.Conn
 	for range 50 {

@@ -5,13 +5,13 @@ import (
 	"encoding/binary"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/test/allocation"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // withinBound fails the test if f allocates more than four times the n bytes of its input, and 64 KiB.
 func withinBound(t *testing.T, n int, f func()) {
 	t.Helper()
-	allocation.AtMost(t, 4*n+64<<10, f)
+	testkit.AllocatesAtMost(t, 4*n+64<<10, f)
 }
 
 // seed adds the golden frames, and each of them with a length or count that nothing stands behind.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -88,7 +88,7 @@ func (r *recipeRun) consumeBriefly(ctx context.Context, w *worker) error {
 // drain consumes jobs until none is left.
 func (r *recipeRun) drain(ctx context.Context, w *worker) error {
 	return r.consumeDuring(ctx, w, func(ctx context.Context) error {
-		return poll.Wait(ctx, func() bool {
+		return testkit.Wait(ctx, func() bool {
 			left, err := r.queue(w).Len(ctx)
 			return err == nil && left == 0
 		})

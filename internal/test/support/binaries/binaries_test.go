@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/test/process"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 var early = flag.Bool("binaries.early", false, "build in TestMain, which must fail")
@@ -53,7 +53,7 @@ func TestSmoke(t *testing.T) {
 
 // TestBuildRecordsSources reads the log from which go test computes its cache key.
 func TestBuildRecordsSources(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	log := filepath.Join(t.TempDir(), "log")
 	if len(flag.Args()) > 0 { // the child
 		binaries.Path(t, "coxswain")

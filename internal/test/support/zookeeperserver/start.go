@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // Jar is Debian's ZooKeeper. Its manifest names the jars that it needs.
@@ -50,7 +50,7 @@ func Start(t *testing.T) (addr string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() }) // it was killed when the context ended
-	poll.Within(t, startMax, "ZooKeeper to serve", func() bool { return Mode(net.DialTimeout, free[0], time.Second) != "" })
+	testkit.Within(t, startMax, "ZooKeeper to serve", func() bool { return Mode(net.DialTimeout, free[0], time.Second) != "" })
 	return free[0]
 }
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
 	"github.com/coxswain-io/coxswain/internal/test/process"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // fill creates nodes of each kind below /data, with several versions.
@@ -80,7 +80,7 @@ func (l *load) awaitWrites(ctx context.Context, n int64) error {
 	want := l.writers.Acknowledged() + n
 	waiting, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	if poll.Wait(waiting, func() bool { return l.writers.Acknowledged() >= want }) != nil {
+	if testkit.Wait(waiting, func() bool { return l.writers.Acknowledged() >= want }) != nil {
 		return fmt.Errorf("%d writes are missing: %v", want-l.writers.Acknowledged(), l.writers.Stop(ctx))
 	}
 	return nil

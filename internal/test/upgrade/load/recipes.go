@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/test/poll"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -165,7 +165,7 @@ func (s *sharedRecipes) awaitProgress(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	turns, next := s.turns.Load(), s.added.Load()
-	err := poll.Wait(ctx, func() bool {
+	err := testkit.Wait(ctx, func() bool {
 		if s.turns.Load() == turns || s.added.Load() == next {
 			return false
 		}
@@ -186,7 +186,7 @@ func (s *sharedRecipes) stop(ctx context.Context) (string, error) {
 	defer cancel()
 	var open []string
 	var err error
-	if poll.Wait(ctx, func() bool {
+	if testkit.Wait(ctx, func() bool {
 		open, err = filepath.Glob(s.jobFile(os.Getpid(), "*"))
 		return len(open) == 0
 	}) != nil {

@@ -7,13 +7,13 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/allocation"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
 // withinBound fails the test if f allocates more than its files of n bytes can explain: a node of 30 bytes in a multi needs 400 in memory.
 func withinBound(t *testing.T, n int, f func()) {
 	t.Helper()
-	allocation.AtMost(t, 16*n+512<<10, f)
+	testkit.AllocatesAtMost(t, 16*n+512<<10, f)
 }
 
 func seed(f *testing.F, name string) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
-	"github.com/coxswain-io/coxswain/internal/test/slow"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/znode"
 )
 
@@ -40,7 +40,7 @@ func TestVerifyChecksZooKeepersDigest(t *testing.T) {
 }
 
 func TestDamagedDirectoryLoadsCompletelyOrFails(t *testing.T) {
-	slow.Skip(t)
+	testkit.SkipSlow(t)
 	intact := realFiles(t)
 	want := intact.tree(t)
 	check := func(damage string, f files) {

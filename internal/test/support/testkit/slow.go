@@ -1,14 +1,14 @@
-package slow
+package testkit
 
 import (
 	"os"
 	"testing"
 )
 
-// Skip skips t under -short. Call it in a test that takes more than about half a second of CPU
+// SkipSlow skips t under -short. Call it in a test that takes more than about half a second of CPU
 // time or three seconds of waiting, and that has no smaller size worth running. With SLOW=1 in
 // the environment, the test runs at its short size.
-func Skip(t testing.TB) {
+func SkipSlow(t testing.TB) {
 	t.Helper()
 	if testing.Short() && os.Getenv("SLOW") == "" {
 		t.Skip("-short: this test is slow; run make test-long")

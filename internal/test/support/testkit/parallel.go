@@ -1,4 +1,4 @@
-package together
+package testkit
 
 import (
 	"flag"
@@ -6,9 +6,9 @@ import (
 	"strconv"
 )
 
-// AtLeast makes go test run n parallel tests of this package at a time if it would run fewer, unless its flag -parallel says another number
+// ParallelAtLeast makes go test run n parallel tests of this package at a time if it would run fewer, unless its flag -parallel says another number
 // than the default. Call it first in TestMain.
-func AtLeast(n int) {
+func ParallelAtLeast(n int) {
 	flag.Parse()
 	parallel, processors := flag.Lookup("test.parallel").Value, runtime.GOMAXPROCS(0)
 	if processors >= n || parallel.String() != strconv.Itoa(processors) {

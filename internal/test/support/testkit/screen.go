@@ -1,10 +1,10 @@
-package screen
+package testkit
 
 import "unicode"
 
-// Harmful reports whether r could drive a terminal or deceive who reads it. It lists the characters by their numbers, and so does not
+// HarmfulRune reports whether r could drive a terminal or deceive who reads it. It lists the characters by their numbers, and so does not
 // repeat the code that it tests, which asks whether a character is printable.
-func Harmful(r rune) bool {
+func HarmfulRune(r rune) bool {
 	switch {
 	case r < 0x20, r >= 0x7f && r < 0xa0: // C0, DEL, C1
 		return true

@@ -1,4 +1,4 @@
-package allocation
+package testkit
 
 import (
 	"math"
@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// AtMost fails the test if f allocates more than limit bytes. Other goroutines allocate too, so f
+// AllocatesAtMost fails the test if f allocates more than limit bytes. Other goroutines allocate too, so f
 // gets several tries.
-func AtMost(t *testing.T, limit int, f func()) {
+func AllocatesAtMost(t *testing.T, limit int, f func()) {
 	t.Helper()
 	least := uint64(math.MaxUint64)
 	for range 5 {

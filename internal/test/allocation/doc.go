@@ -1,2 +1,0 @@
-// Package allocation checks how much memory a decoder allocates.
-package allocation

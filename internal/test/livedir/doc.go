@@ -1,2 +1,0 @@
-// Package livedir copies directories that a running server may change.
-package livedir

@@ -1,2 +1,0 @@
-// Package slow keeps expensive tests out of the edit loop.
-package slow
