@@ -61,7 +61,7 @@ func (e *exporter) readOrigins(keys string) (map[string]znode.Origin, error) {
 	origins := map[string]znode.Origin{}
 	listed, err := e.listAsMirror(keys, func(d znode.Delta) { origins[nodepath.Name(d.Path)] = d.Origin })
 	if !listed && err == nil {
-		e.out.Note("the order of the etcd keys is lost; export them from the source, or from a level-16 standby without --stale")
+		e.out.Note("the order of the etcd keys is lost; export them from the source, or from a standby without --stale")
 		return nil, nil
 	}
 	return origins, err
@@ -121,7 +121,7 @@ func (e *exporter) currentLeases(dir string) (map[int64]int64, error) {
 }
 
 // listAsMirror visits the current nodes in dir as a mirror receives them, with the age of leases and
-// the origin of keys. It reports false for a stale read, without permission, and below feature level 16.
+// the origin of keys. It reports false for a stale read, and without permission.
 func (e *exporter) listAsMirror(dir string, visit func(znode.Delta)) (listed bool, _ error) {
 	if e.Stale() {
 		return false, nil

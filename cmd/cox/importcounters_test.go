@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -50,26 +49,15 @@ func exportWithCounters(t *testing.T) string {
 
 func TestImportRaisesCountersWithoutWrites(t *testing.T) {
 	t.Parallel()
-	file := exportWithCounters(t)
-	for _, test := range []struct {
-		held     bool // below level 16
-		ids, url znode.Counters
-		note     bool
-	}{
-		{false, znode.Counters{Sequence: 1001}, znode.Counters{Sequence: 1000}, false},
-		{true, znode.Counters{Sequence: 1001, Version: 1}, znode.Counters{}, true},
-	} {
-		target := servertest.Start(t, 1, func(c *server.Config) { c.HoldLevel = test.held })
-		mustCox(t, target, "", "create", "-p", "/app/ids/id-0000000000")
-		mustCox(t, target, "", "create", "/app/url", "new")
-		status, _, stderr := cox(target, file, "import", "-")
-		if status != exitDone || strings.Contains(stderr, "/app/url") != test.note {
-			t.Errorf("held: %t: exit status %d, %s", test.held, status, stderr)
-		}
-		for path, want := range map[string]znode.Counters{"/app/ids": test.ids, "/app/url": test.url} {
-			if n, err := target.Client(t).Get(t.Context(), path); err != nil || countersOf(n.Stat) != want {
-				t.Errorf("held: %t: %s has %+v, want %+v: %v", test.held, path, countersOf(n.Stat), want, err)
-			}
+	file, target := exportWithCounters(t), servertest.Start(t, 1)
+	mustCox(t, target, "", "create", "-p", "/app/ids/id-0000000000")
+	mustCox(t, target, "", "create", "/app/url", "new")
+	if status, _, stderr := cox(target, file, "import", "-"); status != exitDone || strings.Contains(stderr, "/app/url") {
+		t.Errorf("exit status %d, %s", status, stderr)
+	}
+	for path, want := range map[string]znode.Counters{"/app/ids": {Sequence: 1001}, "/app/url": {Sequence: 1000}} {
+		if n, err := target.Client(t).Get(t.Context(), path); err != nil || countersOf(n.Stat) != want {
+			t.Errorf("%s has %+v, want %+v: %v", path, countersOf(n.Stat), want, err)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -142,15 +141,5 @@ func TestExportHasRemainingTimeOfLease(t *testing.T) {
 	var leftMS int
 	if _, err := fmt.Sscanf(after, "%d", &leftMS); err != nil || leftMS < 75_000 || leftMS > 85_000 {
 		t.Errorf("the lease has %d ms left: %v", leftMS, err)
-	}
-}
-
-func TestImportRefusesLeasedKeysBelowTheirLevel(t *testing.T) {
-	t.Parallel()
-	source, target := servertest.Start(t, 1), servertest.Start(t, 1, func(c *server.Config) { c.HoldLevel = true })
-	fillKeys(t, source.Client(t))
-	status, _, stderr := cox(target, mustCox(t, source, "", "export", "/etcd"), "import", "-")
-	if exists, _, _ := cox(target, "", "exists", "/etcd"); status != exitFailed || !strings.Contains(stderr, "feature level 16") || exists == exitDone {
-		t.Errorf("exit status %d, %s", status, stderr)
 	}
 }

@@ -56,9 +56,8 @@ locks are released or have expired, promotes the standby, and makes the source a
 after an interruption, or add --undo.
 
 promote --from is for a lost source. It makes the subtree writable, with fences above the source's,
-and records the failover. run then makes the source read-only as soon as it responds. That needs
-feature level 16 in this cluster, and all permissions on the subtree in the source. Otherwise, repeat
-promote --from when the source returns.
+and records the failover. run then makes the source read-only as soon as it responds. That needs all
+permissions on the subtree in the source. Otherwise, repeat promote --from when the source returns.
 
 promote --rehearsal makes the subtree writable and leaves the source alone, so both clusters accept
 writes. End a rehearsal with reset --force in the promoted cluster.

@@ -22,7 +22,7 @@ import (
 func TestConcurrentAccessCopiesAllSucceed(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		ctx := t.Context()
-		source, target, copier := mirroredPair(t, startSecured(t, false), startSecured(t, false))
+		source, target, copier := mirroredPair(t, startSecured(t), startSecured(t))
 		for i := range 5 {
 			user := fmt.Sprint("user", i)
 			if err := admin.UsersOf(source).Put(ctx, user); err != nil {
@@ -44,23 +44,9 @@ func TestConcurrentAccessCopiesAllSucceed(t *testing.T) {
 	})
 }
 
-func TestAccessCopyKeepsDNSOfStandbyThatWasRaisedFirst(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		ctx, first, second := t.Context(), startSecured(t, true), startSecured(t, true)
-		source, target, copier := mirroredPair(t, first, second)
-		if err := errors.Join(admin.Require(ctx, source, true), admin.Require(ctx, target, true),
-			second.Server(0).RaiseLevel(ctx, dnsRoleLevel), copier.Check(source, target), copier.Copy(source, target, "/")); err != nil {
-			t.Fatal(err)
-		}
-		if grants, err := admin.RolesOf(target).Get(ctx, access.DNSRole); err != nil || len(grants) != 1 {
-			t.Errorf("the standby's DNS role is %v, %v", grants, err)
-		}
-	})
-}
-
 func TestAccessMirrorResynchronizesPastDeletedNamespace(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		ctx, first, second := t.Context(), startSecured(t, false), startSecured(t, false)
+		ctx, first, second := t.Context(), startSecured(t), startSecured(t)
 		source, node := rootClient(t, first), access.NamespacePath("ci")+"/node"
 		namespaces := admin.NamespacesOf(source)
 		if err := namespaces.Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: "ci"}}); err != nil {
@@ -101,12 +87,12 @@ func TestAccessMirrorResynchronizesPastDeletedNamespace(t *testing.T) {
 	})
 }
 
-func startSecured(t *testing.T, holdLevel bool) *servertest.Cluster {
+func startSecured(t *testing.T) *servertest.Cluster {
 	super := filepath.Join(t.TempDir(), "super")
 	if err := os.WriteFile(super, []byte("root:secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile, c.HoldLevel = super, holdLevel })
+	cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 	cluster.Delay(time.Millisecond) // so that concurrent copies are planned before one commits
 	return cluster
 }

@@ -175,8 +175,7 @@ func (c *call) promoteMirror(path string) (err error) {
 			c.shell.hint = "cut off the source's clients; a running mirror makes the source read-only once it responds, if its login has all permissions there; " +
 				"otherwise check the --from options, and repeat the command"
 		default:
-			c.shell.hint = "cut off the source's clients, check the --from options, and repeat the command once the source responds; " +
-				"below feature level 16, the mirror cannot do that for you"
+			c.shell.hint = "cut off the source's clients, check the --from options, and repeat the command once the source responds"
 		}
 		return fmt.Errorf("this cluster is promoted, but the source may still accept writes: %v", sourceErr)
 	}
