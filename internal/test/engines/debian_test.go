@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/base/buildinfo"
+	"github.com/coxswain-io/coxswain/internal/test/support/releases"
 )
 
 // TestDebianPackage follows docs/install.md from the installation to the purge.
@@ -61,9 +62,8 @@ func TestDebianPackage(t *testing.T) {
 // skip a package with the same version, and reject one with a lower version.
 func TestDebianPackageUpgradesInPlace(t *testing.T) {
 	root, source := checkout(t), t.TempDir()
-	latest := run(t, "sed", "-n", "s/^LATEST_RELEASE = //p", filepath.Join(root, "Makefile"))
 	run(t, "git", "clone", "--quiet", "--shared", "--no-checkout", root, source)
-	run(t, "git", "-C", source, "checkout", "--quiet", "--detach", latest)
+	run(t, "git", "-C", source, "checkout", "--quiet", "--detach", releases.Latest)
 	run(t, "make", "-C", source, "release", "SYSTEMS=linux-"+runtime.GOARCH)
 	current := Package(t)
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
+	"github.com/coxswain-io/coxswain/internal/test/support/releases"
 )
 
 // artifactsVariable names, inside a sandbox, the directory with the programs and image archives.
@@ -42,7 +43,7 @@ func sandboxed(t *testing.T, programs ...string) bool {
 	buildImages.Do(func() {
 		run(t, "rm", "-rf", artifacts)
 		run(t, "mkdir", "-p", artifacts)
-		sh(t, fmt.Sprintf(`git -C %[1]q archive --prefix released/ ba58d571 | tar -x -C %[2]q`, root, artifacts))
+		sh(t, fmt.Sprintf(`git -C %q archive --prefix released/ %s | tar -x -C %q`, root, releases.Latest, artifacts))
 		for _, source := range []string{root, artifacts + "/released"} { // the images are built offline
 			run(t, "go", "-C", source, "mod", "download")
 		}

@@ -43,10 +43,7 @@ func releasedServer(t *testing.T, commit string) string {
 }
 
 // movedImports translates import paths to those of the latest release.
-var movedImports = strings.NewReplacer(
-	"coxswain/internal/ports/zookeeper/jute", "coxswain/wire/jute",
-	"coxswain/internal/test/process", "coxswain/server/process",
-)
+var movedImports = strings.NewReplacer()
 
 // thisSource is the argument of buildProgram that selects today's packages.
 const thisSource = ""

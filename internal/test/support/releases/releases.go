@@ -24,13 +24,14 @@ const (
 	V08     = "32cbf8ac9d57a82860e78739dff21166207a8a84"
 	V09     = "1f30cb1de4a04f53c791b6e1b37b83291bda77ea"
 	V010    = "ba58d571fa5a99682f027ee8ce09187cb879596a"
+	V011    = "f166a67ac741112cce55778f82c29b636f381d1d"
 )
 
 // Latest is the only release whose servers and clients work together with this source.
-const Latest = V010
+const Latest = V011
 
 // All lists the releases, oldest first.
-var All = []string{Level1, Level6, Level8, Level10, Level11, Level12, V07, V08, V09, V010}
+var All = []string{Level1, Level6, Level8, Level10, Level11, Level12, V07, V08, V09, V010, V011}
 
 var required = flag.Bool("upgrade.required", false, "fail if git does not have a release, instead of skipping its test")
 
