@@ -17,7 +17,7 @@ import (
 // For at least ten minutes, if the same user repeats the write with the same key, the repeat has no
 // effect and returns the first result, including any error that is not [Retryable]. A different
 // write with that key fails with [ErrKeyReused]. So does a repeated create of an ephemeral node, if
-// it comes from another session. Reads, Close, ImportPart, RotateToken and Mirror ignore the key.
+// it comes from another session. Reads, Close and RotateToken ignore the key.
 //
 // The write fails with [ErrBadArguments] unless the key is 1 to 255 bytes, and with [ErrThrottled]
 // if the cluster holds too many keys.

@@ -14,7 +14,7 @@ type Entry struct {
 	Stat Stat        // requires [WithStats]
 	Data []byte      // requires [WithData]; nil if empty; owned by the caller
 	ACL  access.List // requires [WithACLs]; nil if the node has none
-	Null bool        // requires [WithACLs]; data is null rather than empty (see [NullData])
+	Null bool        // requires [WithACLs]; data is null rather than empty, as a ZooKeeper client can store it
 }
 
 // A ListPage is one page of a recursive listing.
@@ -34,17 +34,6 @@ type ListPage struct {
 // must be restarted.
 func (c *Client) List(ctx context.Context, path string, opts ...ReadOption) iter.Seq2[Entry, error] {
 	return c.list(ctx, wire.Request{Kind: wire.List, Path: path}, opts)
-}
-
-// Find is like [Client.List] but returns only the selected nodes, at a cost that does not grow with
-// the number of persistent nodes. The client need not be able to read path itself, as long as one
-// of its roles grants read permission somewhere below path. Entries include stats. The stat is zero
-// for an unreadable node, and also for the root of a new cluster. Package wire describes the
-// result.
-//
-// Find also fails with [ErrTooMany].
-func (c *Client) Find(ctx context.Context, path string, selection wire.Selection, opts ...ReadOption) iter.Seq2[Entry, error] {
-	return c.list(ctx, wire.Request{Kind: wire.Find, Path: path, Select: selection}, opts)
 }
 
 func (c *Client) list(ctx context.Context, request wire.Request, opts []ReadOption) iter.Seq2[Entry, error] {

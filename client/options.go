@@ -226,8 +226,7 @@ type readOptions struct {
 	withStat bool
 	withData bool
 	withACL  bool
-	leaves   bool
-	ready    bool
+	ready    bool // list only a queue's next items
 
 	stale bool // the client has level Stale
 	mixed bool // either the client or the call has level Stale, but not both
@@ -271,18 +270,6 @@ func WithStats() ReadOption { return readOption(func(o *readOptions) { o.withSta
 
 // WithData includes each node's data in ChildrenPage, ChildrenSeq, List and ListPage results.
 func WithData() ReadOption { return readOption(func(o *readOptions) { o.withData = true }) }
-
-// PreferLeaves lets the server list only childless children in Children, ChildrenPage and
-// ChildrenSeq results. It is only a hint that reduces the response size. The server may still
-// include children that have children of their own, so check each child's stat. Other reads ignore
-// this option.
-func PreferLeaves() ReadOption { return readOption(func(o *readOptions) { o.leaves = true }) }
-
-// PreferReadyItems makes ChildrenPage return the next items of a recipes.Queue, in the order of
-// delivery and as a single page.
-func PreferReadyItems() ReadOption {
-	return readOption(func(o *readOptions) { o.leaves, o.ready = true, true })
-}
 
 // AsOf makes List or ListPage read the tree as of transaction z. The call fails with [ErrCompacted]
 // if z predates the retained history, or [ErrNotReached] if z is in the future.

@@ -309,7 +309,7 @@ func (c *Client) read(ctx context.Context, name string, r *wire.Request, o *read
 		return nil, &Error{Code: wire.CodeBadArguments, Op: name, Path: nodepath.Printable(path), Detail: why}
 	}
 	r.Path, r.Level, r.AtLeast, r.AsOf = real, o.level, o.atLeast, o.asOf
-	r.WithStat, r.WithData, r.WithACL, r.Leaves, r.Ready = o.withStat, o.withData, o.withACL, o.leaves, o.ready
+	r.WithStat, r.WithData, r.WithACL, r.Leaves, r.Ready = o.withStat, o.withData, o.withACL, o.ready, o.ready
 	r.Watch = o.watch != nil
 	cl := c.newCall(r)
 	var w *Watch

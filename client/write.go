@@ -133,21 +133,6 @@ func (c *Client) copyTree(ctx context.Context, name string, op Op) (Stat, int64,
 	return stat, count, c.decoded(cl, name, op.op.Path, err)
 }
 
-// ImportPart sends one batch of an import, as produced by Import in package client/admin. It can
-// fail with [ErrNotEmpty] if the cluster contains nodes, [ErrNoAuth] or [ErrBadArguments]. See
-// [Client.Create] for write semantics.
-func (c *Client) ImportPart(ctx context.Context, part *wire.ImportPart) error {
-	const name = "import"
-	if c.root != "" && (part.ID != 0 || len(part.Nodes) > 0 || part.Keyspace != "") {
-		return &Error{Code: wire.CodeBadArguments, Op: name, Detail: "cannot import through a view; use the root client"}
-	}
-	cl := c.newCall(&wire.Request{Kind: wire.Import, Import: *part})
-	if err := c.do(ctx, cl, name, ""); err != nil {
-		return explain(err, name, "", znode.Guard{})
-	}
-	return c.decoded(cl, name, "", wire.DecodeEmpty(cl.Result))
-}
-
 // write sends a single write.
 func (c *Client) write(ctx context.Context, name string, op *Op) (*machine.Call, error) {
 	plain, wrong := c.root.check(c.protect(op))

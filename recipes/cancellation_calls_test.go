@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -53,7 +54,7 @@ var (
 // changeLater unblocks a call by writing to /node.
 func (s *scene) changeLater() { s.unblock = func() { _, _ = s.rival.Multi(s.ctx, someWrite) } }
 
-// blockingCalls lists every exported call of client and recipes that takes a context.
+// blockingCalls lists every exported call of client, plumbing and recipes that takes a context.
 var blockingCalls = []subject{
 	{"client", nil, calls{
 		"Dial": {client.Dial, sceneConfig}, "Health": {client.Health, sceneConfig}, "Watchers": {client.Watchers, sceneConfig},
@@ -64,9 +65,7 @@ var blockingCalls = []subject{
 		"Ephemerals": {"/"}, "EphemeralsOf": {spareSession, "/"}, "Exists": {"/node"}, "Get": {"/node"}, "List": {"/"},
 		"ListPage": {"/", "", 1}, "May": {"", access.Read, "/node"}, "MultiRead": {[]client.ReadOp{client.ExistsOf("/node")}},
 		"Ping": {}, "Quotas": {"/"}, "Sessions": {}, "SessionsAfter": {1}, "Sync": {}, "Usage": {}, "WhoAmI": {},
-		"Find": {"/", wire.FindTransient}, "Mirrors": {"/"}, "MirrorBatch": {"/node", wire.Cluster{}, wire.Checkpoint{Next: "/"}},
-		"MirrorBatchWithLeases": {"/node", wire.Cluster{}, wire.Checkpoint{Next: "/"}},
-		"AddWatch":              {"/node"}, "WatchTransactions": {"/node"}, "Namespace": {"none", rejected{}}, "MirrorStamps": {"/node", wire.Cluster{}, "/"},
+		"AddWatch": {"/node"}, "WatchTransactions": {"/node"}, "Namespace": {"none", rejected{}},
 		"Outcome": {late(func(s *scene) any {
 			ctx, cancel := context.WithTimeout(s.ctx, time.Nanosecond) // shorter than a round trip
 			defer cancel()
@@ -81,13 +80,21 @@ var blockingCalls = []subject{
 		"Create": {"/new", someData}, "Set": {"/node", someData}, "Incr": {"/node/child", 1}, "Delete": {"/node/child"},
 		"DeleteTree": {"/node"}, "DeleteAll": {"/node"}, "CopyTree": {"/node", "/new"}, "MoveTree": {"/node", "/new"}, "Multi": {someWrite},
 		"Txn": {client.If().Then(someWrite)}, "SetACL": {"/node", access.List{}}, "KillSession": {spareSession},
-		"Register": {"/registered", someData}, "ImportPart": {&wire.ImportPart{}, rejected{}},
-		"Mirror":          {wire.MirrorCommand{Action: wire.MirrorForget, Path: "/node"}, rejected{}},
+		"Register":        {"/registered", someData},
 		"RotatedLifetime": {"none", time.Hour},
 		"RotateToken":     {"none", time.Hour, time.Minute, rejected{}},
 		"Once": {late(func(s *scene) any { return "key" + time.Now().Format(time.StampNano) }), someData, late(func(s *scene) any {
 			return func(ctx context.Context) error { _, err := s.c.Multi(ctx, someWrite); return err }
 		})},
+	}},
+	{"plumbing", nil, calls{
+		"Find":                  {plumbing.Find, sceneClient, "/", wire.FindTransient},
+		"Mirrors":               {plumbing.Mirrors, sceneClient, "/"},
+		"MirrorBatch":           {plumbing.MirrorBatch, sceneClient, "/node", wire.Cluster{}, wire.Checkpoint{Next: "/"}},
+		"MirrorBatchWithLeases": {plumbing.MirrorBatchWithLeases, sceneClient, "/node", wire.Cluster{}, wire.Checkpoint{Next: "/"}},
+		"MirrorStamps":          {plumbing.MirrorStamps, sceneClient, "/node", wire.Cluster{}, "/"},
+		"Mirror":                {plumbing.Mirror, sceneClient, wire.MirrorCommand{Action: wire.MirrorForget, Path: "/node"}, rejected{}},
+		"ImportPart":            {plumbing.ImportPart, sceneClient, &wire.ImportPart{}, rejected{}},
 	}},
 	{"Client/session", func(s *scene) any { return s.keep(client.Dial(s.ctx, s.config())) }, calls{"Close": {}, "Export": {}}},
 	{"Registration", func(s *scene) any { return s.keep(s.c.Register(s.ctx, "/registered", nil)) }, calls{"Set": {someData}, "Close": {}}},

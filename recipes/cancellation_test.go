@@ -85,7 +85,7 @@ func TestCancellationCoversEveryBlockingCall(t *testing.T) {
 			covered[receiver+"."+method] = true
 		}
 	}
-	for _, pkg := range []string{"client", "recipes"} {
+	for _, pkg := range []string{"client", "internal/clientside/plumbing", "recipes"} {
 		for call := range blockingFunctions(t, pkg) {
 			if !covered[call] {
 				t.Errorf("%s takes a context but is missing from blockingCalls", call)
@@ -94,7 +94,7 @@ func TestCancellationCoversEveryBlockingCall(t *testing.T) {
 	}
 }
 
-// blockingFunctions returns the exported functions of a top-level package that take a context, by
+// blockingFunctions returns the exported functions of a package that take a context, by
 // names such as Lock.Acquire and recipes.Tickets.
 func blockingFunctions(t *testing.T, pkg string) map[string]*ast.FuncType {
 	files, err := filepath.Glob(filepath.Join("..", pkg, "*.go"))
@@ -112,7 +112,7 @@ func blockingFunctions(t *testing.T, pkg string) map[string]*ast.FuncType {
 			if !ok || !f.Name.IsExported() || !hasContext(f.Type.Params) || hasContext(f.Type.Results) {
 				continue // a function that derives a context does not block
 			}
-			receiver := pkg
+			receiver := filepath.Base(pkg)
 			if f.Recv != nil {
 				receiver, _, _ = strings.Cut(strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*"), "[")
 			}

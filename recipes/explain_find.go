@@ -9,6 +9,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -94,7 +95,7 @@ func findNodes(
 	ctx context.Context, c *client.Client, path string, selection wire.Selection, limit int,
 ) (tree []client.Entry, missing missingChildren, zxid client.Zxid, err error) {
 	missing = missingChildren{}
-	for e, err := range c.Find(ctx, path, selection, client.WithZxid(&zxid)) {
+	for e, err := range plumbing.Find(ctx, c, path, selection, client.WithZxid(&zxid)) {
 		switch {
 		case err != nil:
 			return nil, nil, 0, err

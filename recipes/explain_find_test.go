@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -77,7 +78,7 @@ func TestExplainTreeIsTheSameAtAnySize(t *testing.T) {
 		}
 
 		for _, selection := range []wire.Selection{wire.FindTransient, wire.FindContenders, wire.FindRoots} {
-			for e, err := range bob.Find(ctx, "/", selection) {
+			for e, err := range plumbing.Find(ctx, bob, "/", selection) {
 				if err != nil || !strings.HasPrefix(e.Path, "/teams/a/app") && (e.Path != "/" || e.Stat != client.Stat{}) {
 					t.Errorf("selection %d reveals %+v, %v", selection, e, err)
 				}
@@ -185,7 +186,7 @@ func TestFindBelowUnreadableRootSearchesOnlyKnownPlaces(t *testing.T) {
 		check := func(c *client.Client, selection wire.Selection, want string) {
 			t.Helper()
 			var got []string
-			for e, err := range c.Find(ctx, "/", selection) {
+			for e, err := range plumbing.Find(ctx, c, "/", selection) {
 				must(t, err)
 				got = append(got, e.Path)
 			}
@@ -217,7 +218,7 @@ func TestFindPagesShowOneSnapshot(t *testing.T) {
 				must(t, err)
 				want = append(want, e.Path)
 			}
-			for e, err := range c.Find(ctx, "/l", selection) {
+			for e, err := range plumbing.Find(ctx, c, "/l", selection) {
 				must(t, err)
 				if len(got) == 0 {
 					must(t, errorOf(c.DeleteTree(ctx, fmt.Sprint("/l/000", i))))

@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/wire"
@@ -173,7 +174,7 @@ func (q *Queue) free(ctx context.Context, n int) (free []freeItem, at client.Zxi
 	items := q.items()
 	for after, limit := "", n; ; limit = max(4*limit, queuePageMin) {
 		page, err := q.c.ChildrenPage(ctx, items, after, min(limit, queuePageMax),
-			local, client.WithStats(), client.PreferReadyItems(), client.WithZxid(&at))
+			local, client.WithStats(), plumbing.PreferReadyItems(), client.WithZxid(&at))
 		if errors.Is(err, client.ErrNoNode) {
 			return nil, at, nil
 		} else if err != nil {

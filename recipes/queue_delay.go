@@ -9,6 +9,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 	"github.com/coxswain-io/coxswain/internal/clientside/writekey"
 )
@@ -55,7 +56,7 @@ func (q *Queue) PutAfterOps(key string, delay time.Duration, data []byte, option
 	}
 	ops := queueitem.PutOps(q.path, key, delay, data, o.priority)
 	if o.keyed {
-		ops[0] = client.WithJobKey(ops[0], o.key, min(max(delay, 0)+o.keep, DelayMax))
+		ops[0] = plumbing.WithJobKey(ops[0], o.key, min(max(delay, 0)+o.keep, DelayMax))
 	}
 	return ops, nil
 }

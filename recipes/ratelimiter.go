@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 )
 
@@ -175,7 +176,7 @@ func (l *RateLimiter) setLimit(ctx context.Context, next tokenbucket.Bucket) err
 
 // storeLimit stores the limit of next. It creates, adopts or replaces the bucket as needed.
 func (l *RateLimiter) storeLimit(ctx context.Context, next tokenbucket.Bucket) error {
-	op := client.ReserveOp(l.node.path, tokenbucket.SetLimit(next.Rate, next.Burst))
+	op := plumbing.ReserveOp(l.node.path, tokenbucket.SetLimit(next.Rate, next.Burst))
 	for {
 		_, err := l.node.c.Multi(ctx, op)
 		if errors.Is(err, client.ErrNoNode) {

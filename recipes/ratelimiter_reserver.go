@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 )
 
@@ -147,7 +148,7 @@ func (v *reserver) untilRaise() time.Duration {
 // apply only after the reservation is due at the lower one. A failure is retried at the next reread.
 func (v *reserver) raiseRate(ctx context.Context) {
 	request := tokenbucket.WithLimit(tokenbucket.Reserve(), v.new.Rate, v.new.Burst)
-	if _, err := v.write(ctx, true, client.ReserveOp(v.node.path, request, client.IfCzxid(v.held.czxid))); err == nil {
+	if _, err := v.write(ctx, true, plumbing.ReserveOp(v.node.path, request, client.IfCzxid(v.held.czxid))); err == nil {
 		v.schedule()
 	}
 }
@@ -174,7 +175,7 @@ func (v *reserver) reportEarlyTokens() {
 	if v.view.MissingBefore(used.end) <= 0 {
 		return
 	}
-	op := client.ReserveOp(v.node.path, tokenbucket.Forgive(used.end), client.IfCzxid(used.czxid))
+	op := plumbing.ReserveOp(v.node.path, tokenbucket.Forgive(used.end), client.IfCzxid(used.czxid))
 	if _, err := v.write(detach(context.Background()), false, op); err == nil {
 		v.schedule()
 	}
@@ -274,7 +275,7 @@ func (v *reserver) sendCalls(ctx context.Context, requests []*tokenRequest, firs
 		return client.Result{}, nil
 	}
 	request := tokenbucket.WithLimit(tokenbucket.Reserve(v.view.callsFor(requests)...), v.new.Rate, v.new.Burst)
-	return v.write(ctx, true, append(first, client.ReserveOp(v.node.path, request))...)
+	return v.write(ctx, true, append(first, plumbing.ReserveOp(v.node.path, request))...)
 }
 
 // schedule computes from the view when the reservation is due.
@@ -289,7 +290,7 @@ func (v *reserver) schedule() {
 func (v *reserver) refund() {
 	if v.held.tokens > 0 {
 		request := tokenbucket.Refund(tokenbucket.Span{From: v.held.end - int64(v.held.tokens), To: v.held.end})
-		_, _ = v.write(detach(context.Background()), false, client.ReserveOp(v.node.path, request, client.IfCzxid(v.held.czxid)))
+		_, _ = v.write(detach(context.Background()), false, plumbing.ReserveOp(v.node.path, request, client.IfCzxid(v.held.czxid)))
 		v.held = reservation{}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
@@ -81,12 +82,14 @@ func readsOf(ctx context.Context, c *client.Client) map[string]func(...client.Re
 		"Descendants": func(o ...client.ReadOption) error { _, err := c.Descendants(ctx, "/", o...); return err },
 		"Ephemerals":  func(o ...client.ReadOption) error { _, err := c.Ephemerals(ctx, "/", o...); return err },
 		"Quotas":      func(o ...client.ReadOption) error { _, err := c.Quotas(ctx, "/", o...); return err },
-		"Mirrors":     func(o ...client.ReadOption) error { _, err := c.Mirrors(ctx, "/", o...); return err },
+		"Mirrors":     func(o ...client.ReadOption) error { _, err := plumbing.Mirrors(ctx, c, "/", o...); return err },
 		"Namespaces":  func(o ...client.ReadOption) error { _, err := c.Namespaces(ctx, o...); return err },
 		"Usage":       func(o ...client.ReadOption) error { _, err := c.Usage(ctx, o...); return err },
 		"List":        func(o ...client.ReadOption) error { return firstError(c.List(ctx, "/", o...)) },
-		"Find":        func(o ...client.ReadOption) error { return firstError(c.Find(ctx, "/", wire.FindTransient, o...)) },
-		"Sessions":    func(o ...client.ReadOption) error { return firstError(c.Sessions(ctx, o...)) },
+		"Find": func(o ...client.ReadOption) error {
+			return firstError(plumbing.Find(ctx, c, "/", wire.FindTransient, o...))
+		},
+		"Sessions": func(o ...client.ReadOption) error { return firstError(c.Sessions(ctx, o...)) },
 		"MultiRead": func(o ...client.ReadOption) error {
 			_, _, err := c.MultiRead(ctx, []client.ReadOp{client.GetOf("/a")}, o...)
 			return err

@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
@@ -32,7 +33,7 @@ func TestMirrorFailuresAreReported(t *testing.T) {
 		send := func(command wire.MirrorCommand) {
 			t.Helper()
 			command.Path, command.RequestedMS = root, time.Now().UnixMilli()
-			if err := cl.Mirror(t.Context(), command); err != nil {
+			if err := plumbing.Mirror(t.Context(), cl, command); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -101,7 +102,7 @@ func TestMirrorFailuresAreReported(t *testing.T) {
 		expect("promoting", health.PromotionUnfinished)
 		testkit.Eventually(t, "the end of the promotion", func() bool {
 			send(promote)
-			all, err := cl.Mirrors(t.Context(), root)
+			all, err := plumbing.Mirrors(t.Context(), cl, root)
 			return err == nil && all[0].Phase == wire.MirrorPromoted
 		})
 		expect("promoted", "")
@@ -114,10 +115,10 @@ func TestSupersededSourceIsReportedAtOnce(t *testing.T) {
 		cl := c.Client(t)
 		command := wire.MirrorCommand{Path: "/", Successor: wire.Successor{Cluster: wire.Cluster{1}, Path: "/"}}
 		for _, command.Action = range []wire.MirrorAction{wire.MirrorFreeze, wire.MirrorSupersede} {
-			if err := cl.Mirror(t.Context(), command); err != nil {
+			if err := plumbing.Mirror(t.Context(), cl, command); err != nil {
 				t.Fatal(err)
 			}
-			records, err := cl.Mirrors(t.Context(), "/")
+			records, err := plumbing.Mirrors(t.Context(), cl, "/")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -143,7 +144,7 @@ func TestStandbyRejectsRevocationsThatItCannotRecord(t *testing.T) {
 		send := func(command wire.MirrorCommand) {
 			t.Helper()
 			command.Path = "/app"
-			if err := copier.Mirror(ctx, command); err != nil {
+			if err := plumbing.Mirror(ctx, copier, command); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -152,7 +153,7 @@ func TestStandbyRejectsRevocationsThatItCannotRecord(t *testing.T) {
 			if _, err := operator.Multi(ctx, ops...); !errors.Is(err, want) {
 				t.Fatalf("got %v, want %v", err, want)
 			}
-			records, err := operator.Mirrors(ctx, "/app")
+			records, err := plumbing.Mirrors(ctx, operator, "/app")
 			if err != nil {
 				t.Fatal(err)
 			}

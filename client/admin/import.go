@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -50,7 +51,8 @@ func (i *Import) Resume(id uint64) { i.part.ID = max(id, 1) }
 // the root is optional. Ephemeral nodes and nodes under /zookeeper or the parent of [access.Root]
 // are rejected. TouchMS, Owner and NumChildren are ignored, and Data is retained until sent.
 //
-// Errors come from [client.Client.ImportPart] and may concern an earlier node, identified by
+// It can fail with [client.ErrNotEmpty] if the cluster contains nodes, [client.ErrNoAuth] or
+// [client.ErrBadArguments]. An error may concern an earlier node, identified by
 // [client.Error].Path. If node's own path or data is invalid or oversized ([client.ErrTooLarge]),
 // it is skipped and the import can continue.
 func (i *Import) Add(ctx context.Context, node *znode.Record) error {
@@ -102,7 +104,7 @@ func (i *Import) Finish(ctx context.Context) error {
 }
 
 func (i *Import) send(ctx context.Context) error {
-	err := i.c.ImportPart(ctx, &i.part)
+	err := plumbing.ImportPart(ctx, i.c, &i.part)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -93,7 +94,7 @@ func TestExportKeepsNullData(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
-	if _, err := c.Multi(t.Context(), client.CreateOp("/from", nil), client.NullData(client.CreateOp("/from/null", nil)), client.CreateOp("/from/set", nil)); err != nil {
+	if _, err := c.Multi(t.Context(), client.CreateOp("/from", nil), plumbing.NullData(client.CreateOp("/from/null", nil)), client.CreateOp("/from/set", nil)); err != nil {
 		t.Fatal(err)
 	}
 	const want = `{"coxswain_export":2,"root":"/from"}
@@ -108,7 +109,7 @@ func TestExportKeepsNullData(t *testing.T) {
 	if status, _, stderr := cox(cluster, first, "import", "--to", "/copy", "-"); status != exitDone {
 		t.Fatal(stderr)
 	}
-	if _, err := c.Multi(t.Context(), client.NullData(client.SetOp("/from/set", nil))); err != nil {
+	if _, err := c.Multi(t.Context(), plumbing.NullData(client.SetOp("/from/set", nil))); err != nil {
 		t.Fatal(err)
 	}
 	if _, stdout, _ := cox(cluster, "", "diff", "/copy", "/from"); stdout != "-{\"path\":\"set\"}\n+{\"path\":\"set\",\"null\":true}\n" {

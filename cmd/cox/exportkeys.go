@@ -8,6 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -52,7 +53,7 @@ func (e *exporter) readOrigins(keys string) (map[string]znode.Origin, error) {
 	}
 	ctx, cancel := e.requestContext()
 	defer cancel()
-	mirrors, err := cluster.Mirrors(ctx, "/")
+	mirrors, err := plumbing.Mirrors(ctx, cluster, "/")
 	if err != nil || !slices.ContainsFunc(mirrors, func(m wire.MirrorState) bool {
 		return m.Phase == wire.MirrorStandby && nodepath.Within(e.shell.wholePath(keys), m.Path)
 	}) {
@@ -128,7 +129,7 @@ func (e *exporter) listAsMirror(dir string, visit func(znode.Delta)) (listed boo
 	}
 	for from := (wire.Checkpoint{Next: "/"}); !from.Complete(); {
 		ctx, cancel := e.requestContext()
-		b, err := e.shell.client.MirrorBatchWithLeases(ctx, dir, wire.Cluster{}, from)
+		b, err := plumbing.MirrorBatchWithLeases(ctx, e.shell.client, dir, wire.Cluster{}, from)
 		cancel()
 		if errors.Is(err, client.ErrNoAuth) {
 			return false, nil

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -38,9 +39,9 @@ func TestImportRecognizesLargeSequenceNumbers(t *testing.T) {
 func exportWithCounters(t *testing.T) string {
 	source := servertest.Start(t, 1)
 	if _, err := source.Client(t).Multi(t.Context(),
-		client.WithCounters(client.CreateOp("/app/ids", nil, client.Parents()), 1000, 0),
+		plumbing.WithCounters(client.CreateOp("/app/ids", nil, client.Parents()), 1000, 0),
 		client.CreateOp("/app/ids/id-0000000000", nil),
-		client.WithCounters(client.CreateOp("/app/url", []byte("new")), 1000, 0),
+		plumbing.WithCounters(client.CreateOp("/app/url", []byte("new")), 1000, 0),
 	); err != nil {
 		t.Fatal(err)
 	}

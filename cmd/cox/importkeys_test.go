@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -30,11 +31,11 @@ func fillKeys(t *testing.T, c *client.Client) {
 	for _, op := range []client.Op{
 		client.CreateOp(oldLease, nil, client.TTL(24*time.Hour), client.Parents()),
 		client.CreateOp("/etcd/keys/z", nil, client.Parents()),
-		client.WithLease(client.CreateOp("/etcd/keys/m", nil), 7),
+		plumbing.WithLease(client.CreateOp("/etcd/keys/m", nil), 7),
 		client.CreateOp("/etcd/keys/a", nil),
 		client.SetOp("/etcd/keys/z", []byte("second")),
 		client.SetOp("/etcd/keys/m", []byte("token")),
-		client.WithLease(client.CreateOp("/etcd/keys/lock.~7", nil), 7),
+		plumbing.WithLease(client.CreateOp("/etcd/keys/lock.~7", nil), 7),
 	} {
 		if _, err := c.Multi(t.Context(), op); err != nil {
 			t.Fatal(err)
@@ -133,7 +134,7 @@ func TestExportHasRemainingTimeOfLease(t *testing.T) {
 	source := servertest.Start(t, 1, servertest.WithManualClock())
 	c := source.Client(t)
 	if _, err := c.Multi(t.Context(), client.CreateOp(oldLease, nil, client.TTL(100*time.Second), client.Parents()),
-		client.WithLease(client.CreateOp("/etcd/keys/k", nil, client.Parents()), 7)); err != nil {
+		plumbing.WithLease(client.CreateOp("/etcd/keys/k", nil, client.Parents()), 7)); err != nil {
 		t.Fatal(err)
 	}
 	source.Advance(20 * time.Second)

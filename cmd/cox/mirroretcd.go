@@ -8,6 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/standby/mirror"
 	"github.com/coxswain-io/coxswain/wire"
@@ -73,7 +74,7 @@ func (c *call) withoutMirrored(ctx context.Context, namespaces []string) (paths 
 	}
 	var mirrors []wire.MirrorState
 	if standby, err := c.shell.dial(ctx, c.shell.config()); err == nil {
-		mirrors, _ = standby.Mirrors(ctx, "/")
+		mirrors, _ = plumbing.Mirrors(ctx, standby, "/")
 		// The error can be ignored: an unclosed session expires by itself.
 		_ = standby.Close(ctx)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/standby/mirror"
 	"github.com/coxswain-io/coxswain/wire"
@@ -150,7 +151,7 @@ func (c *call) mirrorStatus(path string) error {
 	}
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	mirrors, err := cl.Mirrors(ctx, path)
+	mirrors, err := plumbing.Mirrors(ctx, cl, path)
 	if err != nil {
 		return err
 	}

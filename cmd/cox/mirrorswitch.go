@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/standby/mirror"
 	"github.com/coxswain-io/coxswain/wire"
@@ -229,7 +230,7 @@ func (c *call) forgetMirror(path string) error {
 		c.shell.hint = "add --force once that source is read-only or gone for good"
 		return errors.New("nothing was changed: without the record of the failover, no mirror would make the former source read-only")
 	}
-	err = cl.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})
+	err = plumbing.Mirror(ctx, cl, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})
 	if err == nil && record.Access {
 		c.out.Note("warning: copying this cluster's users to its former source is no longer guarded, and would undo revocations made there")
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 )
 
 func TestExtractWritesASubtreeLikeCoxExport(t *testing.T) {
@@ -20,8 +21,8 @@ func TestExtractWritesASubtreeLikeCoxExport(t *testing.T) {
 		client.CreateOp("/app", []byte("<text>")), client.CreateOp("/app/b", nil), client.CreateOp("/app/b-c", []byte("\xff")),
 		client.CreateOp("/app/b/c", nil), client.CreateOp("/app/live", nil, client.Ephemeral()), client.CreateOp("/apple", nil),
 		client.CreateOp(pay+"/etcd/leases/0000000000000007", nil, client.TTL(time.Hour), client.Parents()),
-		client.WithLease(client.CreateOp(pay+"/etcd/keys/token", nil, client.Parents()), 7),
-		client.WithLease(client.CreateOp(pay+"/etcd/keys/lock.~7", nil), 7))
+		plumbing.WithLease(client.CreateOp(pay+"/etcd/keys/token", nil, client.Parents()), 7),
+		plumbing.WithLease(client.CreateOp(pay+"/etcd/keys/lock.~7", nil), 7))
 	s.must(err, admin.Require(ctx, s.root, true))
 	file := s.backUp()
 	for root, want := range map[string]string{

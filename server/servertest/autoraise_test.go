@@ -15,6 +15,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/standby/mirror"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
@@ -180,7 +181,7 @@ func TestPromotedStandbyWaitsAfterItsMirrorIsForgotten(t *testing.T) {
 		c := standby.Client(t)
 		_, err := mirror.Promote(t.Context(), c, "/app", 0, false, time.Minute)
 		wantError(t, err, nil)
-		wantError(t, c.Mirror(t.Context(), wire.MirrorCommand{Action: wire.MirrorForget, Path: "/app"}), nil)
+		wantError(t, plumbing.Mirror(t.Context(), c, wire.MirrorCommand{Action: wire.MirrorForget, Path: "/app"}), nil)
 		standby.want(raiseDelay-15*time.Second, health.RaisePending, "")
 		standby.wantRaiseWithin(30 * time.Second)
 	})

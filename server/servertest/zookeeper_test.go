@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
@@ -238,7 +239,7 @@ func TestSetWatchesFromBeforeAPromotionFire(t *testing.T) {
 		}
 		for _, command := range []wire.MirrorCommand{{Action: wire.MirrorStart, Batch: batch}, {Action: wire.MirrorPromote}} {
 			command.Path = "/app"
-			if err := native.Mirror(t.Context(), command); err != nil {
+			if err := plumbing.Mirror(t.Context(), native, command); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -264,14 +265,14 @@ func TestSupersededSubtreeDisconnectsZooKeeperClients(t *testing.T) {
 		_, err := client.Do(read)
 		must(t, err)
 		freeze := wire.MirrorCommand{Action: wire.MirrorFreeze, Path: "/app", Successor: wire.Successor{Cluster: wire.Cluster{1}, Path: "/"}}
-		if err := native.Mirror(t.Context(), freeze); err != nil {
+		if err := plumbing.Mirror(t.Context(), native, freeze); err != nil {
 			t.Fatal(err)
 		}
-		records, err := native.Mirrors(t.Context(), "/app")
+		records, err := plumbing.Mirrors(t.Context(), native, "/app")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := native.Mirror(t.Context(), wire.MirrorCommand{Action: wire.MirrorSupersede, Path: "/app", Settled: records[0].Settled}); err != nil {
+		if err := plumbing.Mirror(t.Context(), native, wire.MirrorCommand{Action: wire.MirrorSupersede, Path: "/app", Settled: records[0].Settled}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := client.Do(read); err == nil {

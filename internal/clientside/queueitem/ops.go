@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
@@ -96,7 +97,7 @@ func (i Item) refunds() int64 {
 func (i Item) replaceOps(path string, children, refunds int64) []client.Op {
 	return []client.Op{
 		client.DeleteTreeOp(i.path, client.IfMzxid(i.stat.Mzxid)),
-		client.WithCounters(createOp(path, i.data, i.acl), children, refunds),
+		plumbing.WithCounters(createOp(path, i.data, i.acl), children, refunds),
 	}
 }
 
@@ -184,7 +185,7 @@ func (i Item) moveOps(path string, delay time.Duration) ([]client.Op, error) {
 		return append(ops, createOp(path, i.data, i.acl), delayOp(path, delay, i.acl)), nil
 	}
 	// The counter stands for the delay node that the name implies.
-	return append(ops, client.WithCounters(createOp(path, i.data, i.acl), 1, 0)), nil
+	return append(ops, plumbing.WithCounters(createOp(path, i.data, i.acl), 1, 0)), nil
 }
 
 // CanMove reports whether the items of one queue may move to another.

@@ -8,6 +8,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/standby/mirror"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
@@ -93,7 +94,7 @@ func TestPromotedStandbyReplacesLeasesAndDropsSourceRevisions(t *testing.T) {
 			}
 		}
 		wantCompacted()
-		must(0, native.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: "/etcd"}))
+		must(0, plumbing.Mirror(ctx, native, wire.MirrorCommand{Action: wire.MirrorForget, Path: "/etcd"}))
 		wantCompacted()
 	})
 }
@@ -120,7 +121,7 @@ func TestPromotionBesideTheKeysDropsSourceRevisions(t *testing.T) {
 		c.wantError(errorOf(e.Get(ctx, "worker", clientv3.WithRev(lost))), "compacted")
 		header := must(e.Get(ctx, "worker")).Header.Revision
 		relisted, _ := watchFrom(ctx, e, "worker", header+1)
-		must(0, native.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: "/app"}))
+		must(0, plumbing.Mirror(ctx, native, wire.MirrorCommand{Action: wire.MirrorForget, Path: "/app"}))
 		if after := must(e.Get(ctx, "worker")).Header.Revision; after < header {
 			t.Errorf("the header has fallen from %d to %d", header, after)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -52,7 +53,7 @@ func getRoots(r *request) error {
 // readableRoots returns the roots of the disjoint subtrees in which the caller can start reading.
 func (r *request) readableRoots() ([]string, error) {
 	roots := []string{}
-	for e, err := range r.client.Find(r.ctx, "/", wire.FindRoots) {
+	for e, err := range plumbing.Find(r.ctx, r.client, "/", wire.FindRoots) {
 		if errors.Is(err, client.ErrNoAuth) { // the caller has no role that grants access to any node
 			break
 		} else if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -75,7 +76,7 @@ func TestExplainKeepsGrantTimesOfEtcdLocksApart(t *testing.T) {
 		for _, lease := range []int64{1, 2} {
 			ops := []client.Op{client.CreateOp(fmt.Sprintf("/etcd/leases/%016x", lease), nil, client.TTL(time.Hour), client.Parents())}
 			for _, lock := range locks {
-				ops = append(ops, client.WithLease(client.CreateOp(key(lock, lease), nil, client.Parents()), lease))
+				ops = append(ops, plumbing.WithLease(client.CreateOp(key(lock, lease), nil, client.Parents()), lease))
 			}
 			if _, err := c.Multi(t.Context(), ops...); err != nil {
 				t.Fatal(err)

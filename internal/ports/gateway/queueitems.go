@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -341,7 +342,7 @@ func insertAmongFirst(items []recipes.ItemInfo, item recipes.ItemInfo, limit int
 // deliveryRanks maps the names of a queue's next ready items to their positions in delivery order,
 // starting at 1.
 func (r *request) deliveryRanks(queue string) (map[string]int, error) {
-	page, err := r.client.ChildrenPage(r.ctx, nodepath.Join(queue, layout.ItemsName), "", readyListedMax, client.PreferReadyItems())
+	page, err := r.client.ChildrenPage(r.ctx, nodepath.Join(queue, layout.ItemsName), "", readyListedMax, plumbing.PreferReadyItems())
 	if err != nil && !errors.Is(err, client.ErrNoNode) {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/ports/nameserver"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -230,14 +231,14 @@ func TestMovedServicesAreNotAbsent(t *testing.T) {
 	s := start(t, 1)
 	s.await(t, "web.service.coxswain A", "NXDOMAIN")
 	freeze := wire.MirrorCommand{Action: wire.MirrorFreeze, Path: "/", Successor: wire.Successor{Cluster: wire.Cluster{1}, Path: "/"}}
-	if err := s.client.Mirror(t.Context(), freeze); err != nil {
+	if err := plumbing.Mirror(t.Context(), s.client, freeze); err != nil {
 		t.Fatal(err)
 	}
-	records, err := s.client.Mirrors(t.Context(), "/")
+	records, err := plumbing.Mirrors(t.Context(), s.client, "/")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.client.Mirror(t.Context(), wire.MirrorCommand{Action: wire.MirrorSupersede, Path: "/", Settled: records[0].Settled}); err != nil {
+	if err := plumbing.Mirror(t.Context(), s.client, wire.MirrorCommand{Action: wire.MirrorSupersede, Path: "/", Settled: records[0].Settled}); err != nil {
 		t.Fatal(err)
 	}
 	s.await(t, "web.service.coxswain A", "SERVFAIL")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -189,7 +190,7 @@ func (l *link) checkDiverged(ctx context.Context) error {
 func (l *link) accessRecord(ctx context.Context, c *client.Client) (*wire.MirrorState, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
-	records, err := c.Mirrors(ctx, "/")
+	records, err := plumbing.Mirrors(ctx, c, "/")
 	for _, m := range records {
 		if m.Access {
 			return &m, nil

@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/service/overload"
 	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
@@ -157,7 +158,7 @@ func TestForgottenMirrorNeedsReset(t *testing.T) {
 		r.await(t, "following")
 		_, err := Promote(t.Context(), p.to, root, 0, false, time.Minute)
 		must(t, err)
-		must(t, p.to.Mirror(t.Context(), wire.MirrorCommand{Action: wire.MirrorForget, Path: root}))
+		must(t, plumbing.Mirror(t.Context(), p.to, wire.MirrorCommand{Action: wire.MirrorForget, Path: root}))
 		must(t, r.wait())
 		if err := p.start(t).wait(); !errors.Is(err, ErrPromoted) {
 			t.Fatalf("restarted mirror: %v", err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -25,7 +26,7 @@ const stoppedAfter = 5 * heartbeatInterval
 func (l *link) checkSourceCurrent(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
-	records, err := l.source.Mirrors(ctx, l.Source.Path)
+	records, err := plumbing.Mirrors(ctx, l.source, l.Source.Path)
 	if err != nil {
 		return &SourceError{err}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
@@ -311,7 +312,7 @@ func TestResetWaitsForResynchronizingSource(t *testing.T) {
 		p := newPair(t)
 		create(t, p.to, root+"/kept", client.Parents())
 		incomplete := wire.Checkpoint{Next: "/"}
-		must(t, p.from.Mirror(t.Context(), wire.MirrorCommand{
+		must(t, plumbing.Mirror(t.Context(), p.from, wire.MirrorCommand{
 			Action: wire.MirrorReset, Path: root, Batch: wire.MirrorBatch{Path: root, From: incomplete, To: incomplete},
 		}))
 		m := &Mirror{Source: sideOf(configOf(p.source)), Target: sideOf(configOf(p.target)), Timeout: time.Minute}

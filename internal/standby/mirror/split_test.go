@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/server"
@@ -77,7 +78,7 @@ func TestSupersededSourceIsNotReportedAfterForget(t *testing.T) {
 		must(t, m.Supersede(t.Context(), false))
 		events := runBothWays(t, *m)
 		<-events // the promotion
-		must(t, p.to.Mirror(t.Context(), wire.MirrorCommand{Action: wire.MirrorForget, Path: root}))
+		must(t, plumbing.Mirror(t.Context(), p.to, wire.MirrorCommand{Action: wire.MirrorForget, Path: root}))
 		time.Sleep(time.Minute) // virtual
 		if len(events) > 0 {
 			t.Errorf("got %v", <-events)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -70,7 +71,7 @@ func (s *switchOver) rank(ctx context.Context) (*ranking, error) {
 	r := new(ranking)
 	for next := "/"; next != ""; {
 		reading, cancel := context.WithTimeout(ctx, s.Timeout)
-		b, err := s.source.MirrorStamps(reading, s.Source.Path, s.from.cluster, next)
+		b, err := plumbing.MirrorStamps(reading, s.source, s.Source.Path, s.from.cluster, next)
 		cancel()
 		if err != nil {
 			return nil, &SourceError{err}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -102,7 +103,7 @@ func TestPromotionRejectsInvalidStamps(t *testing.T) {
 		record, _ := stateOf(t, p.to)
 		for _, z := range [][4]znode.Zxid{{0, 1, 1, 1}, {2, 1, 2, 2}, {1, 1, 3, 2}, {1, 1, 1, 1 << 60}} {
 			stamp := znode.Delta{Op: znode.DeltaStamp, Record: znode.Record{Path: "/", Czxid: z[0], Mzxid: z[1], Pzxid: z[2]}}
-			err := p.to.Mirror(t.Context(), wire.MirrorCommand{
+			err := plumbing.Mirror(t.Context(), p.to, wire.MirrorCommand{
 				Action: wire.MirrorPromote, Path: root, Settled: record.Settled, Order: 1,
 				Batch: wire.MirrorBatch{Fence: z[3], From: wire.Checkpoint{Next: "/"}, Deltas: []znode.Delta{stamp}},
 			})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -59,7 +60,7 @@ func completePromotion(ctx context.Context, c *client.Client, command wire.Mirro
 	}
 	for err == nil && m.Phase != wire.MirrorPromoted {
 		step, cancel := context.WithTimeout(ctx, timeout)
-		if err = c.Mirror(step, command); err == nil {
+		if err = plumbing.Mirror(step, c, command); err == nil {
 			m, err = Find(step, c, command.Path)
 		}
 		cancel()

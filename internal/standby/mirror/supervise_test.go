@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/server"
@@ -237,7 +238,7 @@ func TestOutdatedFailoverSparesSourceThatForgotItsPromotion(t *testing.T) {
 		must(t, m.Reversed().Reset(ctx))
 		_, err = FailOver(ctx, p.from, root, 0, false, time.Minute)
 		must(t, err)
-		must(t, p.from.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: root}))
+		must(t, plumbing.Mirror(ctx, p.from, wire.MirrorCommand{Action: wire.MirrorForget, Path: root}))
 		p.start(t).await(t, "split")
 		create(t, p.from, root+"/writable")
 		start(t, restored(t, p.source), m.Target).await(t, "split")
@@ -251,7 +252,7 @@ func TestFailoverSupersedesSourceDespiteUnrelatedPromotions(t *testing.T) {
 		// The source has forgotten a promotion that precedes the failover.
 		must(t, m.Switch(ctx, patient))
 		must(t, m.Reversed().Switch(ctx, patient))
-		must(t, p.from.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: root}))
+		must(t, plumbing.Mirror(ctx, p.from, wire.MirrorCommand{Action: wire.MirrorForget, Path: root}))
 		time.Sleep(time.Minute) // virtual; each later jump of the zxids then exceeds the earlier ones
 		_, err := FailOver(ctx, p.to, root, 0, false, time.Minute)
 		must(t, err)

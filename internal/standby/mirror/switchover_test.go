@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
@@ -216,7 +217,7 @@ func TestSupersededSourceSurvivesRestart(t *testing.T) {
 		if err := m.Switch(ctx, patient); err == nil || !strings.Contains(err.Error(), "never mirrored") {
 			t.Errorf("a switch-over discards unmirrored writes: %v", err)
 		}
-		if err := p.from.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: root}); !errors.Is(err, client.ErrBadArguments) {
+		if err := plumbing.Mirror(ctx, p.from, wire.MirrorCommand{Action: wire.MirrorForget, Path: root}); !errors.Is(err, client.ErrBadArguments) {
 			t.Errorf("forget: %v", err)
 		}
 		if _, err := Promote(ctx, p.from, root, 0, false, time.Minute); !errors.Is(err, client.ErrMismatch) {

@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -22,7 +23,7 @@ func (s site) passClock() bool {
 	s.note("zxids ahead of the clock")
 	s.longZxids = true
 	return s.setUp(func(ctx context.Context, c *client.Client) error {
-		return c.ImportPart(ctx, &wire.ImportPart{Zxid: shortZxidLimit / 2})
+		return plumbing.ImportPart(ctx, c, &wire.ImportPart{Zxid: shortZxidLimit / 2})
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/standby/mirror"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -82,7 +83,7 @@ func (f *failover) expectCompaction(ctx context.Context) (check func()) {
 // forget deletes the mirror's record, which must succeed only after the promotion.
 func (f *failover) forget() {
 	f.standby.setUp(func(ctx context.Context, c *client.Client) error {
-		err := c.Mirror(ctx, wire.MirrorCommand{Action: wire.MirrorForget, Path: f.standby.root})
+		err := plumbing.Mirror(ctx, c, wire.MirrorCommand{Action: wire.MirrorForget, Path: f.standby.root})
 		if (err == nil) != (f.record.Phase == wire.MirrorPromoted) {
 			f.fail("M3: forgetting a mirror in phase %v returns %v", f.record.Phase, err)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 	"github.com/coxswain-io/coxswain/internal/test/checker/history"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -55,7 +56,7 @@ func (s site) takeTokensAfterBreak() {
 	}
 	inherited, _ := tokenbucket.Parse(node.Data())
 	s.setUp(func(ctx context.Context, c *client.Client) error {
-		results, err := c.Multi(ctx, client.ReserveOp(s.bucketPath(), tokenbucket.Reserve()))
+		results, err := c.Multi(ctx, plumbing.ReserveOp(s.bucketPath(), tokenbucket.Reserve()))
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -81,7 +82,7 @@ func (r *StatusReporter) reportMoves() (moved bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	// Ignore errors, because the note is only a hint.
-	mirrors, _ := r.session.Client.Mirrors(ctx, "/", client.AtLevel(client.Session))
+	mirrors, _ := plumbing.Mirrors(ctx, r.session.Client, "/", client.AtLevel(client.Session))
 	for _, m := range mirrors {
 		if m.Successor != (wire.Successor{}) {
 			moved = true

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -20,7 +21,7 @@ import (
 // namespace is empty. It writes nothing.
 func Ready(ctx context.Context, cl *client.Client, namespace string) error {
 	// This part belongs to no import. Lower feature levels take it for an empty request.
-	switch err := cl.ImportPart(ctx, &wire.ImportPart{Keyspace: keyspace.Root(namespace), Part: math.MaxUint64}); {
+	switch err := plumbing.ImportPart(ctx, cl, &wire.ImportPart{Keyspace: keyspace.Root(namespace), Part: math.MaxUint64}); {
 	case err == nil:
 		return errors.New("an import from etcd needs feature level 16; see coxswain members level")
 	case errors.Is(err, client.ErrMismatch):

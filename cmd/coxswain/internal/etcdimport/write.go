@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -32,7 +33,7 @@ func (p *Plan) Write(ctx context.Context, progress func(nodes int)) error {
 	}
 	data := fmt.Appendf(nil, markerFormat, p.snapshot.ClusterID, len(revisions))
 	part := wire.ImportPart{Keyspace: p.Root(), Zxid: znode.Zxid(p.snapshot.Revision), Reserve: znode.Zxid(len(revisions)), Nodes: []znode.Record{{Data: data}}}
-	err := p.cl.ImportPart(ctx, &part)
+	err := plumbing.ImportPart(ctx, p.cl, &part)
 	if err != nil {
 		return err
 	}
@@ -47,7 +48,7 @@ func (p *Plan) Write(ctx context.Context, progress func(nodes int)) error {
 	part.Part = uint64(p.marker.Stat.Mzxid)
 	written := 0
 	for part.Nodes = range batches(p.nodes) {
-		if err := p.cl.ImportPart(ctx, &part); err != nil {
+		if err := plumbing.ImportPart(ctx, p.cl, &part); err != nil {
 			return err
 		}
 		written += len(part.Nodes)

@@ -18,6 +18,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/preflight"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/core/migration"
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
@@ -307,9 +308,9 @@ func TestHandBackRefusesStandby(t *testing.T) {
 	r.takeOver()
 	c, err := client.Dial(r.ctx, client.Config{Servers: []string{r.config.ClientAddr}})
 	r.ok(err)
-	r.ok(c.Mirror(r.ctx, wire.MirrorCommand{Action: wire.MirrorStart, Path: "/standby", Batch: wire.MirrorBatch{Path: "/", From: wire.Checkpoint{Next: "/"}}}))
+	r.ok(plumbing.Mirror(r.ctx, c, wire.MirrorCommand{Action: wire.MirrorStart, Path: "/standby", Batch: wire.MirrorBatch{Path: "/", From: wire.Checkpoint{Next: "/"}}}))
 	r.fails(r.operator().HandBack(r.ctx, HandBackOptions{Yes: true}), "cox mirror promote")
-	r.ok(errors.Join(c.Mirror(r.ctx, wire.MirrorCommand{Action: wire.MirrorPromote, Path: "/standby"}), c.Close(r.ctx)))
+	r.ok(errors.Join(plumbing.Mirror(r.ctx, c, wire.MirrorCommand{Action: wire.MirrorPromote, Path: "/standby"}), c.Close(r.ctx)))
 	r.ok(r.operator().HandBack(r.ctx, HandBackOptions{DryRun: true}))
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -38,7 +39,7 @@ func TestAdministratorIsNotOfferedWhatTheServerRejects(t *testing.T) {
 	create(t, root, "/app/member", "", client.Ephemeral())
 	create(t, root, "/copies/other", "")
 	start := wire.Checkpoint{Next: "/"}
-	must(t, root.Mirror(t.Context(), wire.MirrorCommand{Action: wire.MirrorStart, Path: "/copies/standby",
+	must(t, plumbing.Mirror(t.Context(), root, wire.MirrorCommand{Action: wire.MirrorStart, Path: "/copies/standby",
 		Batch: wire.MirrorBatch{Source: wire.Cluster{1}, Path: "/app", From: start, To: start}}))
 	p := openURL(t, base+"nodes")
 	p.logIn("root")

@@ -6,6 +6,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/test/process"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -19,7 +20,7 @@ func TestOverviewShowsStalledMirrorAndOutage(t *testing.T) {
 	c, err := client.Dial(t.Context(), client.Config{Servers: cluster.Addrs()})
 	must(t, err)
 	outdated := wire.MirrorBatch{Source: wire.Cluster{1}, Path: "/app", From: wire.Checkpoint{Next: "/"}, To: wire.Checkpoint{Zxid: 1}, Current: true}
-	must(t, c.Mirror(t.Context(), wire.MirrorCommand{Action: wire.MirrorStart, Path: "/app", RequestedMS: 1, Batch: outdated}))
+	must(t, plumbing.Mirror(t.Context(), c, wire.MirrorCommand{Action: wire.MirrorStart, Path: "/app", RequestedMS: 1, Batch: outdated}))
 	must(t, c.Close(t.Context()))
 
 	p := open(t, "")
