@@ -1,4 +1,4 @@
-# "make help" lists the targets. The everyday targets need only Go.
+# "make help" lists the everyday targets. Most of the others are steps of .ci/run.
 GO ?= go
 # The two test tiers. Each lists its slowest packages first, so that no core idles at the end.
 E2E = $(addprefix ./,internal/test/process internal/test/upgrade internal/test/contract \
@@ -41,13 +41,11 @@ BINDIR = $(if $(PREFIX),$(DESTDIR)$(PREFIX)/bin,$(or $(shell $(GO) env GOBIN),$(
 
 .PHONY: help run demo test build binaries install clean ci ci-full download lint vulnerabilities cross lint-scripts test-core test-long
 .PHONY: test-model race race-short race-some upgrade-latest test-guarantees test-interfaces
-.PHONY: clients test-clients test-e2e test-system test-peers test-deploy-files interop console-test upgrade compatible
+.PHONY: clients test-clients test-tooz test-clients-long test-e2e test-system test-peers test-deploy-files interop console-test compatible
 .PHONY: precompile precompile-releases precompile-etcd precompile-race kubernetes release version tag
 
 help:
-	@awk -F ':.*## ' '/^##@/ { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
-
-##@ Everyday
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 run: binaries ## start a server on loopback and open the shell (make run < FILE runs a script)
 	@bin/coxdemo run
@@ -76,8 +74,6 @@ install: binaries ## install coxswain and cox where go install would, or under P
 clean: ## remove bin/ and dist/
 	rm -rf bin dist
 
-##@ Checks that CI runs
-
 ci: ## run the checks that every change must pass, installing what they need
 	.ci/run
 
@@ -101,10 +97,12 @@ lint: ## gofmt, go vet and staticcheck
 	for module in . $(MODULES); do \
 		(cd $$module && $(GO) vet -tags $(TAGS) ./... && $(CURDIR)/bin/staticcheck -tags $(TAGS) ./...) || exit 1; done
 
-vulnerabilities: ## report known vulnerabilities in code that the programs call (needs a module proxy)
+# Reports known vulnerabilities in code that the programs call (needs a module proxy).
+vulnerabilities:
 	@GOVULNCHECK=$(GOVULNCHECK) deploy/vulnerabilities
 
-cross: ## build the client and the shell for other systems
+# Builds the client and the shell for other systems.
+cross:
 	for target in linux/386 windows/amd64; do \
 		GOOS=$${target%/*} GOARCH=$${target#*/} $(GO) build -gcflags='all=-N -l' ./cmd/cox ./client ./client/admin || exit 1; done
 
@@ -120,7 +118,8 @@ client/typescript/node_modules: client/typescript/package.json
 bin/_js/installed:
 	npm install --silent --ignore-scripts --no-audit --prefix $(@D) $(JS_TOOLS) && touch $@
 
-lint-scripts: clients bin/python/bin/pytest bin/_js/installed client/typescript/node_modules ## lint and type-check workflows and shell, Java, Python, JavaScript and TypeScript sources
+# Lints and type-checks workflows and shell, Java, Python, JavaScript and TypeScript sources.
+lint-scripts: clients bin/python/bin/pytest bin/_js/installed client/typescript/node_modules
 	$(GO) run $(ACTIONLINT) .github/workflows/*.yml
 	shellcheck .ci/run deploy/clients deploy/licenses deploy/manual deploy/release deploy/vulnerabilities deploy/debian/p* internal/test/engines/*.sh internal/test/engines/testdata/*.sh
 	javac -Xlint:all,-path -Werror -d bin/java -cp /usr/share/java/curator-recipes.jar:/usr/share/java/zookeeper.jar $$(git ls-files '*/interop/*.java')
@@ -134,7 +133,8 @@ lint-scripts: clients bin/python/bin/pytest bin/_js/installed client/typescript/
 	client/typescript/node_modules/.bin/tsc -p bin/_clients --noEmit --allowJs --strict --skipLibCheck --target es2025 --module preserve \
 		--typeRoots client/typescript/node_modules/@types --types node
 
-clients: bin/_clients/installed ## build the Python and TypeScript packages, and install them under bin/ (needs python3 and npm)
+# Builds the Python and TypeScript packages, and installs them under bin/ (needs python3 and npm).
+clients: bin/_clients/installed
 bin/_clients/installed: deploy/clients $(wildcard client/python/*.* client/python/coxswain/*.* client/typescript/*.* client/typescript/src/*)
 	rm -rf $(@D) && mkdir -p $(@D) && deploy/clients $(@D)
 	python3 -m venv $(@D)/python && $(@D)/python/bin/pip install --quiet --disable-pip-version-check $(@D)/*.whl
@@ -142,10 +142,23 @@ bin/_clients/installed: deploy/clients $(wildcard client/python/*.* client/pytho
 	touch $@
 
 test-clients: export PATH := $(CURDIR)/bin:$(PATH)
-test-clients: binaries bin/python/bin/pytest client/typescript/node_modules ## run the Python and TypeScript packages' own tests
+# Runs the Python and TypeScript packages' own tests.
+test-clients: binaries bin/python/bin/pytest client/typescript/node_modules
 	cd client/python && ../../bin/python/bin/pytest --quiet -p no:cacheprovider
 	cd client/typescript && npm test --silent
 	$(GO) test -vet=off -tags interop ./internal/test/clients -run TestEnvironment
+
+TOOZ = 'tooz[etcd3gw,ipc,memcached,redis]==9.2.0' testtools==2.9.2 fixtures==4.3.2
+bin/_tooz/installed: client/python/pyproject.toml
+	python3 -m venv $(@D) && $(@D)/bin/pip install --quiet $(TOOZ) $(PYTHON_DEPENDENCIES) && touch $@
+
+# Runs tooz's lock tests on the Python client.
+test-tooz: binaries bin/_tooz/installed
+	PYTHONPATH=client/python COXSWAIN_BINARY=bin/coxswain bin/_tooz/bin/python internal/test/clients/testdata/tooz_locks.py
+
+# Also runs test-clients with every call interrupted at every step.
+test-clients-long: test-tooz
+	EVERY_CALL=1 $(MAKE) --no-print-directory test-clients
 
 # These packages have single-threaded models that take ten times as long under the race detector.
 CORE = $(addprefix ./,znode session wire internal/core/state internal/core/watch client/internal/session)
@@ -158,7 +171,9 @@ RACE = $(TOOLEXEC) -race -gcflags='crypto/internal/fips140/...=-dwarf=false -rac
 # A race-enabled process otherwise sleeps for a second before it exits.
 RACE_TEST = GORACE=atexit_sleep_ms=0 $(RACE_GO) test $(RACE) -vet=off
 
-race: ## run the full in-process tests and the contract suite's servers under the race detector (needs gcc)
+# Runs the full in-process tests and the contract suite's servers under the race detector (needs
+# gcc).
+race:
 	@$(RACE_TEST) -p 4 -timeout 40m $(filter-out $(CORE),$(IN_PROCESS))
 	SLOW=1 $(RACE_TEST) -p 3 -short $(CORE)
 	$(RACE_GO) build $(RACE) -o bin/race/ ./cmd/coxswain
@@ -172,37 +187,47 @@ race: ## run the full in-process tests and the contract suite's servers under th
 CONCURRENT = $(addprefix ./,internal/consensus server client internal/consensus/transport \
 	server/internal/proposer server/internal/tenant server/internal/lease server/internal/treeloader internal/service/budget)
 
-race-short: ## run the short tests of the concurrent packages under the race detector
+# Runs the short tests of the concurrent packages under the race detector.
+race-short:
 	$(RACE_TEST) -p 4 -short $(CONCURRENT)
 
-race-some: ## run the tests of PACKAGES that match RUN under the race detector
+# Runs the tests of PACKAGES that match RUN under the race detector.
+race-some:
 	$(RACE_TEST) -p 4 -timeout 40m -run '$(RUN)' $(FLAGS) $(PACKAGES)
 
-test-long: ## run the full tests of both tiers, or of PACKAGES, without the race detector
+# Runs the full tests of both tiers, or of PACKAGES, without the race detector.
+test-long:
 	$(TEST) -timeout 20m $(or $(PACKAGES),./...)
 
-test-guarantees: ## run the short contract suite and a few simulation seeds
+# Runs the short contract suite and a few simulation seeds.
+test-guarantees:
 	$(TEST) -short ./internal/test/contract
 	@$(MAKE) --no-print-directory simulate TESTS='Test(Log|Histories|CatchUp|Standby|Expiry|HalfFailures|LargeWrites)' RUNS=6 SEED=1 TWICE=0
 
-test-interfaces: ## run the contract suite, the recorded interfaces of the releases and the shell's full tests
+# Runs the contract suite, the recorded interfaces of the releases and the shell's full tests.
+test-interfaces:
 	$(TEST) -p 3 ./internal/test/contract ./cmd/cox ./internal/test/golden
 
-test-core: ## run the full models of the deterministic core, and the other tests that make race shortens
+# Runs the full models of the deterministic core, and the other tests that make race shortens.
+test-core:
 	@$(MAKE) --no-print-directory test-long PACKAGES='$(CORE)'
 	$(TEST) -run 'TestEveryCall(HonoursItsContext|IsFlat)' ./recipes
 
-test-model: ## check the Spin models of offers and uploads, and that they need each rule (needs spin and gcc)
+# Checks the Spin models of offers and uploads, and that they need each rule (needs spin and gcc).
+test-model:
 	$(TEST) -tags spin -timeout 30m -v -run '^TestModel(IsSafe|NeedsEachRule)$$' ./internal/consensus/internal/offers ./internal/core/state
 
-test-system: ## run test-e2e with the tests and their Go clients under the race detector (needs gcc)
+# Runs test-e2e with the tests and their Go clients under the race detector (needs gcc).
+test-system:
 	$(RACE_TEST) -exec 'env -u GOEXPERIMENT CGO_ENABLED=0' -p 3 -timeout 20m $(or $(PACKAGES),$(E2E))
 	$(if $(PACKAGES),,$(RACE_TEST) -exec 'env -u GOEXPERIMENT CGO_ENABLED=0' $(RENEWAL))
 
-test-peers: ## run the short tests of bench/peers
+# Runs the short tests of bench/peers.
+test-peers:
 	cd bench/peers && $(TEST) -short ./...
 
-test-deploy-files: ## validate deploy/ with the code of Docker, Kubernetes and Prometheus (needs helm)
+# Validates deploy/ with the code of Docker, Kubernetes and Prometheus (needs helm).
+test-deploy-files:
 	cd deploy/validate && $(TEST) ./...
 
 # Tests on the wall clock must not compete with a compiler, so the full tier builds for them first.
@@ -219,10 +244,12 @@ precompile-race:
 precompile-releases:
 	$(TEST) ./internal/test/upgrade -count=1 -timeout 0 -run TestReleasesBuild
 
-interop: clients ## test against other projects' programs; .ci/run lists the Debian packages
+# Tests against other projects' programs; .ci/run lists the Debian packages.
+interop: clients
 	$(TEST) -p 4 -tags interop -run TestInterop $$(git grep -l '^//go:build interop' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 
-console-test: clients ## test the console in a browser (needs chromium, libnss3-tools, openssl, python3 and npm)
+# Tests the console in a browser (needs chromium, libnss3-tools, openssl, python3 and npm).
+console-test: clients
 	@mkdir -p bin && { [ -f bin/axe.min.js ] || { npm pack --silent --pack-destination bin $(AXE) >/dev/null && tar -xzf bin/axe-core-*.tgz -C bin --strip-components 1 package/axe.min.js; }; }
 	cd internal/ports/console/browser && AXE=$(CURDIR)/bin/axe.min.js $(TEST) -parallel 4 .
 
@@ -234,13 +261,13 @@ bin/_site/installed: docs/site/requirements.txt
 site: bin/_site/installed client/typescript/node_modules ## build the manual and the references as a static site in bin/site (needs python3 and npm)
 	GO=$(GO) bin/_site/python/bin/python docs/site/build.py
 
-site-test: site ## test the site's links, layout and search in a browser (needs chromium)
+# Tests the site's links, layout and search in a browser (needs chromium).
+site-test: site
 	cd internal/ports/console/browser && $(TEST) -tags site -count=1 -run TestSite .
 
-upgrade: precompile-releases ## open the data of each release, and roll the latest one forward and back (needs the git history)
-	$(GO) test ./internal/test/upgrade -count=1 -v -timeout 20m -args -upgrade.required
-
-upgrade-latest: ## run only the rolling upgrade from the latest release's level, and check that the version has risen
+# Runs only the rolling upgrade from the latest release's level, and checks that the version has
+# risen.
+upgrade-latest:
 	$(TEST) ./internal/test/upgrade -run 'TestChangedPackages|TestRollingUpgrade$$/latest' -args -upgrade.required
 
 LATEST_RELEASE = ba58d571
@@ -269,9 +296,8 @@ compatible: ## check the packages for applications against the latest release, a
 	if changes Incompatible | grep -vf deliberate; then echo "these changes break programs written for $(LATEST_RELEASE)"; exit 1; fi && \
 	echo "exported since $(LATEST_RELEASE), and promised once released:" && { changes Compatible || echo nothing; }
 
-##@ Releases
-
-kubernetes: ## generate deploy/kubernetes.yaml from deploy/chart (needs helm)
+# Generates deploy/kubernetes.yaml from deploy/chart (needs helm).
+kubernetes:
 	@manifest=$$(helm template coxswain deploy/chart) && \
 		printf '# Generated from deploy/chart by make kubernetes. See docs/kubernetes.md#without-helm.\n%s\n' "$$manifest" >deploy/kubernetes.yaml
 
@@ -281,12 +307,14 @@ release: ## build archives, Debian packages, wheels, npm packages and SHA256SUMS
 VERSION_FILE = internal/base/buildinfo/version.txt
 # pip, npm and Helm install straight from the repository, so their manifests need a copy.
 MANIFESTS = client/python/pyproject.toml client/typescript/package.json deploy/chart/Chart.yaml
-version: ## set the version of the binaries, packages and chart to VERSION=v1.2.3
+# Sets the version of the binaries, packages and chart to VERSION=v1.2.3.
+version:
 	@echo "$(VERSION)" | grep -Eq '^v[0-9]+\.[0-9]+\.[0-9]+' || { echo "want VERSION=v1.2.3"; exit 2; }
 	@echo $(VERSION:v%=%) >$(VERSION_FILE)
 	@sed -i -E 's/^(version = "|  "version": "|version: )[^"]*/\1$(VERSION:v%=%)/' $(MANIFESTS)
 
-tag: version ## commit and tag VERSION=v1.2.3; then run git push --follow-tags
+# Commits and tags VERSION=v1.2.3. Then run git push --follow-tags.
+tag: version
 	git commit --quiet --allow-empty --message "Release $(VERSION)" $(VERSION_FILE) $(MANIFESTS)
 	git tag --annotate --message "coxswain $(VERSION)" $(VERSION)
 

@@ -59,6 +59,17 @@ jobs:
       # Seed 0 starts at a random seed. A failure prints the command that repeats it.
       - run: make simulate RUNS=400 SEED=0
 
+  repeat:
+    runs-on: ubuntu-latest
+    container: golang:1.27-bookworm
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make repeat RUNS=30
+
   # The job "full" has the required versions of Go, Python and Node. This one tries any later releases.
   newest:
     runs-on: ubuntu-latest
