@@ -17,14 +17,6 @@ func (e *env) restricts(from net.Addr) bool {
 	return !e.config.AllowAnonymous && ip.IsValid() && !ip.IsLoopback()
 }
 
-// admits applies the table in package admit to a restricted client. The caller holds no lock.
-func (r *replica) admits(who access.Identity, certified bool) bool {
-	return r.mode().Admits(who, certified, func() (is bool) {
-		r.read(func(st *store) { is = st.CallerOf(who).Administrator() })
-		return is
-	})
-}
-
 // classify records where the client connects from. It must precede the first login.
 func (c *caller) classify() {
 	c.principal.Restricted = c.restricts(c.addr())

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/consensus"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -158,4 +159,14 @@ func (m *monitor) encodedReport() []byte {
 		return r.Marshal()
 	}
 	return nil
+}
+
+// raiseReport returns this server's view of the automatic raise, or nil if there is none to come.
+func (m *monitor) raiseReport() *health.Raise {
+	timer := m.raise.Load()
+	if timer == nil || m.replica.level() == state.LevelNewest {
+		return nil
+	}
+	m.replica.read(func(st *store) { timer.NoteMirrors(st.Mirrors(), time.Now()) })
+	return timer.Report(uint64(m.me), time.Now())
 }

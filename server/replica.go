@@ -236,3 +236,11 @@ func (r *replica) logLoginRequired() {
 		r.log.Warn().Int("clients", n).Msg("a login is required from now on: requests from connected anonymous clients are rejected")
 	}
 }
+
+// admits applies the table in package admit to a restricted client. The caller holds no lock.
+func (r *replica) admits(who access.Identity, certified bool) bool {
+	return r.mode().Admits(who, certified, func() (is bool) {
+		r.read(func(st *store) { is = st.CallerOf(who).Administrator() })
+		return is
+	})
+}
