@@ -49,7 +49,7 @@ type faultyCluster struct {
 	configs []server.Config
 	fault   atomic.Pointer[hostFault]
 
-	uplinkRate atomic.Int64           // of each server, in bytes per second; 0 is unlimited
+	uplinkRate atomic.Int64           // each server's rate in bytes per second; 0 is unlimited
 	fastUplink atomic.Pointer[string] // the Raft address of a server that is exempt
 	bulkBytes  atomic.Int64           // sent in writes of more than segmentBytes
 }

@@ -313,7 +313,7 @@ func startWithHeap(t *testing.T, data *atomic.Uint64) *Server {
 
 func TestDataLeavesMemoryForAbsentWatches(t *testing.T) {
 	testkit.SkipSlow(t)
-	const batches = 12 // of about 1 MiB; the first 6 MiB do not count against the data
+	const batches = 12 // about 1 MiB each; the first 6 MiB do not count against the data
 	for name, c := range map[string]struct {
 		leave func(*Server, *peer)
 		kept  bool
@@ -363,7 +363,7 @@ func TestDataLeavesMemoryForAbsentWatches(t *testing.T) {
 // A full server shrinks the clients' pool, so that deletes can resume writes.
 func TestWatchesReturnAfterThePoolHasShrunk(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		const batches = 15 // of about 1 MiB
+		const batches = 15 // about 1 MiB each
 		var data atomic.Uint64
 		s := startWithHeap(t, &data)
 		p := open(t, s)
@@ -433,7 +433,7 @@ func TestUnchargedClientMemoryCannotStopWrites(t *testing.T) {
 func TestMemorySpikeDoesNotStopWrites(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var live atomic.Uint64
-		live.Store(62 << 20) // of 64 MiB for data; a full server recovers at 57.6, and 76.8 is critical
+		live.Store(62 << 20) // data may use 64 MiB; a full server recovers at 57.6, and 76.8 is critical
 		s := startWithHeap(t, &live)
 		p := open(t, s)
 		expect := func(mib uint64, want bool) {

@@ -127,7 +127,7 @@ func TestARaisedFeatureLevelIsLoggedOnce(t *testing.T) {
 			}
 			risen++
 			var entry struct {
-				Level   string // of the line
+				Level   string // the log level
 				Feature int    `json:"feature_level"`
 			}
 			if err := json.Unmarshal([]byte(line), &entry); err != nil || entry.Level != "info" || entry.Feature != int(newest) {

@@ -110,7 +110,7 @@ type reconnector struct {
 	client     *client.Client
 	oneShot    []*client.Watch
 	persistent []*client.PersistentWatch
-	all        *client.PersistentWatch // recursive, of the root
+	all        *client.PersistentWatch // watches the root recursively
 	told       [watchesPerSort]int64   // version of each node
 }
 

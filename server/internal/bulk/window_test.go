@@ -14,7 +14,7 @@ const megabyte = 1_000_000
 // link is a log that commits in order, at a limited rate.
 type link struct {
 	rate  int           // bytes per second
-	round time.Duration // of a small commit
+	round time.Duration // time that a small commit takes
 	burst int           // bytes that a traffic shaper lets through at once after a pause
 
 	mu      sync.Mutex

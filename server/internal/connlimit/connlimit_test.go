@@ -12,7 +12,7 @@ type client struct {
 	slot     *Slot[*client] // nil while disconnected
 	previous *Slot[*client] // half-open, or nil
 	addr     netip.Addr
-	class    Class // of its next connection
+	class    Class // the next connection's class
 	hello    bool  // was sent on slot
 	bound    bool  // slot has its session
 	holds    bool  // a lock

@@ -37,7 +37,7 @@ type model struct {
 	replied   uint64          // the latest write that was claimed
 	excused   uint64          // the latest write at the time of the last snapshot
 	inFlight  int
-	peak      int // of inFlight
+	peak      int // maximum of inFlight
 }
 
 func startModel(t *testing.T, seed uint64, faulty bool, window consensus.Window) *model {

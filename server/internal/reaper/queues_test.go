@@ -212,7 +212,7 @@ func TestFinishedQueuesGoBelowConfiguredContainer(t *testing.T) {
 }
 
 func TestQueuesTakeAtMostWhatIsFreeInQuota(t *testing.T) {
-	const queues = 100 // of two nodes each
+	const queues = 100 // each has two nodes
 	for name, test := range map[string]struct {
 		nodes      access.Limit
 		data, kept int

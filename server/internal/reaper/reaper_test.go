@@ -26,8 +26,8 @@ type leader struct {
 	entries uint64
 	zxid    znode.Zxid // the least for writes that bypass the log
 
-	freeBytes int64     // of the cluster's capacity
-	code      wire.Code // of the latest reply
+	freeBytes int64     // the cluster's unused capacity
+	code      wire.Code // the latest reply's code
 	events    []string  // the changes that log entries have made
 
 	capacity int64   // that log entries carry

@@ -38,7 +38,7 @@ type cluster struct {
 	log       []proposal
 	truth     *session.Table
 	fixed     bool          // the slack, as below feature level 13
-	leastLead session.Clock // of a deadline's start over the real time, among all past moments
+	leastLead session.Clock // smallest lead so far of a deadline's start over the real time
 }
 
 func newCluster(t *testing.T) *cluster {
@@ -132,7 +132,7 @@ func TestClockIsNeverEarly(t *testing.T) {
 
 func TestClockKeepsTime(t *testing.T) {
 	for name, test := range map[string]struct {
-		leastMS, mostMS int // of a commit
+		leastMS, mostMS int // bounds on a commit's duration
 		fixed           bool
 	}{
 		"one zone":             {1, 20, false},
