@@ -8,6 +8,7 @@ import { Hold, acquire, describeLoss, transact } from "./hold.js";
 import { Item } from "./item.js";
 import { RateLimiter } from "./limiter.js";
 import * as op from "./op.js";
+import type { CallOptions, CampaignOptions, LockOptions, SemaphoreOptions, ServiceFilter, WaitOptions } from "./options.js";
 import type { WorkerOptions } from "./policy.js";
 import { hasCode } from "./problem.js";
 import { type FailedJob, type Schedule, type ScheduleOptions, failedJobs, queueResource, scheduleOf, scheduleResource } from "./queues.js";
@@ -21,43 +22,6 @@ import { checkOptions, ifMatch, instancesOf, leaderOf, nodeOf, parseClaims, stat
 import type { Claim, Config, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, WatchEvent } from "./values.js";
 import { type Read, Watch, changes, follow, pages, readableTree, tree } from "./watch.js";
 import { Worker } from "./worker.js";
-
-export interface CallOptions {
-  /** Rejects the call with its reason. A write may then still be applied, at most once. */
-  signal?: AbortSignal;
-}
-
-export interface WaitOptions extends CallOptions {
-  /** How long to wait before a WaitTimeoutError; by default forever. */
-  timeoutMs?: number;
-}
-
-/** A ZooKeeper library whose clients use the same lock or election. */
-export type Library = "kazoo" | "curator" | "curator-rw" | "curator-latch";
-
-export interface LockOptions extends WaitOptions {
-  /** Acquire as a reader. */
-  shared?: boolean;
-  label?: Data;
-  compatible?: Library;
-}
-
-export interface CampaignOptions extends WaitOptions {
-  /** What observers see. */
-  value?: Data;
-  compatible?: Library;
-}
-
-export interface SemaphoreOptions extends WaitOptions {
-  permits?: number;
-  take?: number;
-}
-
-export interface ServiceFilter extends CallOptions {
-  /** False includes unhealthy instances. */
-  passing?: boolean;
-  tag?: string;
-}
 
 type Work<H, T> = (hold: H) => T | Promise<T>;
 

@@ -1,6 +1,6 @@
-import type { CallOptions, WaitOptions } from "./client.js";
 import { lastAttempt } from "./contender.js";
 import { UnavailableError, WaitTimeoutError } from "./errors.js";
+import type { CallOptions, WaitOptions } from "./options.js";
 import { poll } from "./session.js";
 import { Scope, sleep } from "./signals.js";
 import { type Request, type Transport, recipeResource } from "./transport.js";
