@@ -189,6 +189,24 @@ func TestLayersAndPurity(t *testing.T) {
 	}
 }
 
+// A linkname reaches a dependency's globals, which belong to the program that imports this module.
+func TestLibrariesUseNoLinknames(t *testing.T) {
+	for dir, p := range packages(t) {
+		if within(dir, "cmd internal/test") {
+			continue
+		}
+		for _, name := range p.GoFiles {
+			source, err := os.ReadFile(filepath.Join(dir, name))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if strings.Contains(string(source), "\n//go:linkname ") {
+				t.Errorf("%s/%s uses go:linkname; only a command may", dir, name)
+			}
+		}
+	}
+}
+
 // usesUnicodeTables matches code whose result depends on the Unicode version of the Go release.
 var usesUnicodeTables = regexp.MustCompile(`%[-#.0-9\[\]]*q|%#[vU]|\bstrconv\.(Append)?Quote(Rune)?\(|\b(strconv|unicode)\.(Is[A-Z]\w*|To(Lower|Upper|Title)|SimpleFold)\b`)
 

@@ -355,8 +355,8 @@
 //     a size above the limit. As a result, each log read blocks Raft for only about 10 ms, or for
 //     four records if those take longer, so a returning follower causes no election. Checked by
 //     TestReturningFollowerKeepsLeader, TestALogThatIsReadInPartsIsReplayedWhole.
-//   - dragonboat.go: The code sets Dragonboat's entrySliceSize and minEntrySliceSize
-//     with go:linkname, so that each commit allocates less. This affects the whole process. Checked by
+//   - cmd/coxswain/dragonboat.go: The server command sets Dragonboat's entrySliceSize and
+//     minEntrySliceSize with go:linkname, so that each commit allocates less. Checked by
 //     TestACommitAllocatesLittle.
 //
 // These assumptions matter for operating a cluster:

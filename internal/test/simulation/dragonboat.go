@@ -13,6 +13,16 @@ import (
 // This file reaches into Dragonboat: for its global state, which real processes do not share, and
 // for a size that it does not export.
 
+// The simulated servers use the slice sizes that cmd/coxswain sets.
+//
+//go:linkname newestEntriesRoom github.com/lni/dragonboat/v4/internal/raft.entrySliceSize
+var newestEntriesRoom uint64
+
+//go:linkname newestEntriesRoomMin github.com/lni/dragonboat/v4/internal/raft.minEntrySliceSize
+var newestEntriesRoomMin uint64
+
+func init() { newestEntriesRoom, newestEntriesRoomMin = 16, 4 }
+
 // reseedDragonboat derives Dragonboat's random numbers from the simulated time.
 func reseedDragonboat() { random.LockGuardedRand = random.NewLockedRand() }
 
