@@ -8,6 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -159,13 +160,13 @@ func putACL(r *request) error {
 		return err
 	}
 	if body.ACL == nil {
-		return badRequest(`the body has no acl: want {"acl":["user:alice:rw"]}`)
+		return problem.BadRequest(`the body has no acl: want {"acl":["user:alice:rw"]}`)
 	}
 	var list access.List
 	for _, text := range *body.ACL {
 		entry, err := access.ParseList(text)
 		if err != nil {
-			return badRequest("%v", err)
+			return problem.BadRequest("%v", err)
 		}
 		list = append(list, entry...)
 	}

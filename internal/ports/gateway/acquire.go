@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
@@ -129,13 +130,13 @@ func (r *request) cleanupContext() (context.Context, context.CancelFunc) {
 
 func holdOf(t recipes.Ticket) hold { return hold{t.Path(), t.Fence()} }
 
-func (r *request) heldProblem(path string) *problem {
+func (r *request) heldProblem(path string) *problem.Problem {
 	detail := fmt.Sprintf("another session holds %s or is ahead in the queue; see GET %s", path, r.link(r.URL.Path))
-	return &problem{Status: http.StatusConflict, Code: "Held", Path: path, Detail: detail}
+	return &problem.Problem{Status: http.StatusConflict, Code: "Held", Path: path, Detail: detail}
 }
 
-func lostProblem(path, detail string) *problem {
-	return &problem{Status: http.StatusConflict, Code: "Lost", Path: path, Detail: detail}
+func lostProblem(path, detail string) *problem.Problem {
+	return &problem.Problem{Status: http.StatusConflict, Code: "Lost", Path: path, Detail: detail}
 }
 
 // withTicket calls change on the session's ticket in the lock or election at path. If the request
@@ -161,9 +162,9 @@ func (r *request) withTicket(path string, purpose recipes.Purpose, change func(r
 	case r.hold != hold{}:
 		return r.hold.lost()
 	case purpose == recipes.PurposeElection:
-		return &problem{Status: http.StatusNotFound, Code: "NotHeld", Path: path, Detail: "this session has no candidate in " + path}
+		return &problem.Problem{Status: http.StatusNotFound, Code: "NotHeld", Path: path, Detail: "this session has no candidate in " + path}
 	}
-	return &problem{Status: http.StatusNotFound, Code: "NotHeld", Path: path, Detail: "this session does not hold " + path}
+	return &problem.Problem{Status: http.StatusNotFound, Code: "NotHeld", Path: path, Detail: "this session does not hold " + path}
 }
 
 // release deletes the session's ticket at path, whether granted or still queued.
@@ -179,7 +180,7 @@ func (r *request) release(path string, purpose recipes.Purpose) error {
 		// hold, so it must not end the current one.
 		held, err := t.Withdraw(r.ctx)
 		if held {
-			return badRequest("nothing was released; pass the hold that POST %s returned in the header %s, "+
+			return problem.BadRequest("nothing was released; pass the hold that POST %s returned in the header %s, "+
 				"or a new %s if you do not know the hold", r.URL.Path, holdHeader, keyHeader)
 		}
 		return err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -47,29 +48,29 @@ func (r *request) readBody() error {
 	}
 	if r.route.body != "" {
 		if coding := r.Header.Get("Content-Encoding"); coding != "" && coding != "identity" {
-			return &problem{Status: http.StatusUnsupportedMediaType, Code: "ContentEncoding", Detail: "encoded bodies are not supported; send it without Content-Encoding"}
+			return &problem.Problem{Status: http.StatusUnsupportedMediaType, Code: "ContentEncoding", Detail: "encoded bodies are not supported; send it without Content-Encoding"}
 		}
 		if r.Header.Get("Content-Range") != "" {
-			return badRequest("partial writes are not supported; send the whole value, without Content-Range")
+			return problem.BadRequest("partial writes are not supported; send the whole value, without Content-Range")
 		}
 	}
 	start := time.Now()
 	err := r.body.read(r, http.MaxBytesReader(r.w, r.Body, limit), r.ContentLength, limit)
 	r.excludeFromDeadline(start)
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return problemOf(wire.CodeTooLarge, fmt.Sprintf("the body is too large: the limit is %d bytes", limit))
+		return problem.Of(wire.CodeTooLarge, fmt.Sprintf("the body is too large: the limit is %d bytes", limit))
 	}
-	if p, ok := errors.AsType[*problem](err); ok {
+	if p, ok := errors.AsType[*problem.Problem](err); ok {
 		return p
 	}
 	if err != nil {
-		return badRequest("reading the body: %v", err)
+		return problem.BadRequest("reading the body: %v", err)
 	}
 	// Clear the read deadline now that the body has been read. net/http cancels the request when
 	// that deadline passes, which would cut a long wait short.
 	_ = http.NewResponseController(r.w).SetReadDeadline(time.Time{}) // r.w may not support deadlines
 	if r.route.body == "" && r.route.method != http.MethodGet && !r.body.blank() {
-		return badRequest("this request takes no body; pass options in the query string")
+		return problem.BadRequest("this request takes no body; pass options in the query string")
 	}
 	return nil
 }

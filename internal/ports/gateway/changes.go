@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 var changeRoutes = []route{{
@@ -38,7 +39,7 @@ func getChanges(r *request) error {
 	}
 	paths := strings.Split(r.query.Get("paths"), "\n")
 	if len(paths) > changePathsMax {
-		return badRequest("paths: there are %d, the limit is %d", len(paths), changePathsMax)
+		return problem.BadRequest("paths: there are %d, the limit is %d", len(paths), changePathsMax)
 	}
 	var readable, unreadable []string
 	for _, path := range paths {

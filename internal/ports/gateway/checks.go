@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -74,10 +75,10 @@ func (c *checks) init(closing context.Context, all *clients, prober *healthcheck
 func (c *checks) accept(spec *healthcheck.Spec) (healthcheck.Plan, error) {
 	plan, err := spec.Plan()
 	if err != nil {
-		return plan, badRequest("%v", err)
+		return plan, problem.BadRequest("%v", err)
 	}
 	if c.prober == nil && !plan.Reports {
-		return plan, &problem{Status: http.StatusForbidden, Code: "ChecksOff", Detail: "HTTP and TCP checks are disabled on this server; enable them with --check-networks, or use a ttl check"}
+		return plan, &problem.Problem{Status: http.StatusForbidden, Code: "ChecksOff", Detail: "HTTP and TCP checks are disabled on this server; enable them with --check-networks, or use a ttl check"}
 	}
 	return plan, nil
 }
@@ -100,7 +101,7 @@ func (c *checks) checkCapacity(of sessionPath) error {
 		}
 	}
 	if count >= limit {
-		return problemOf(wire.CodeBusy, fmt.Sprintf("health check limit (%d) reached; open the session on another server", limit))
+		return problem.Of(wire.CodeBusy, fmt.Sprintf("health check limit (%d) reached; open the session on another server", limit))
 	}
 	return nil
 }

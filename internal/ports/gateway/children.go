@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 var childRoutes = []route{{
@@ -82,7 +83,7 @@ func getChildren(r *request) error {
 func (r *request) limit() (int, error) {
 	limit, given, err := r.number("limit")
 	if err == nil && given && limit == 0 {
-		err = badRequest("limit: want a positive integer")
+		err = problem.BadRequest("limit: want a positive integer")
 	}
 	return int(min(limit, math.MaxInt32)), err
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -80,7 +81,7 @@ func callerOf(r *http.Request) (caller, error) {
 		var err error
 		c.token = strings.TrimSuffix(c.token, secretSuffix)
 		if c.session, err = client.ParseHandover(c.token); err != nil {
-			return c, badRequest("invalid session token in the %s header; use the one from POST /v1/sessions: %v", sessionHeader, err)
+			return c, problem.BadRequest("invalid session token in the %s header; use the one from POST /v1/sessions: %v", sessionHeader, err)
 		}
 	}
 	// Of the requests without a Content-Length, treat only PUTs as uploads. They usually stream a
@@ -112,7 +113,7 @@ func callerOf(r *http.Request) (caller, error) {
 			return c, nil
 		}
 	}
-	return c, problemOf(wire.CodeAuthFailed, "Authorization: want Basic with a user and a password, or Bearer with a token, which has the form USER:TEXT")
+	return c, problem.Of(wire.CodeAuthFailed, "Authorization: want Basic with a user and a password, or Bearer with a token, which has the form USER:TEXT")
 }
 
 // A key identifies a caller. Callers with the same key have the same permissions.
@@ -290,7 +291,7 @@ func (c *clients) join(k key, who caller) (*shared, error) {
 	}
 	if s == nil {
 		if len(c.open) >= clientsMax && !c.dropIdle() {
-			return nil, problemOf(wire.CodeBusy, fmt.Sprintf("HTTP client limit (%d) reached; try another server", clientsMax))
+			return nil, problem.Of(wire.CodeBusy, fmt.Sprintf("HTTP client limit (%d) reached; try another server", clientsMax))
 		}
 		s = &shared{key: k, opened: make(chan struct{}), lasting: !who.session.IsZero(), reader: who.isReader()}
 		c.open[k] = s

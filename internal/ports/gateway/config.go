@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
@@ -77,7 +78,7 @@ func getConfig(r *request) error {
 	case err != nil:
 		return err
 	case follow && (history || chosen || r.match.given):
-		return badRequest("follow cannot be combined with version, history or If-Match")
+		return problem.BadRequest("follow cannot be combined with version, history or If-Match")
 	case follow:
 		return r.followNode(path, func() error { return r.followConfig(path) })
 	case history:
@@ -147,7 +148,7 @@ type historyJSON struct {
 
 func (r *request) replyHistory(config *jsonConfig, path string) error {
 	if r.query.Has("version") {
-		return badRequest("version and history are mutually exclusive")
+		return problem.BadRequest("version and history are mutually exclusive")
 	}
 	if err := r.expectSubtree(path); err != nil {
 		return err
@@ -179,7 +180,7 @@ func postConfig(r *request) error {
 		return err
 	}
 	if !given {
-		return badRequest("missing the version to restore: ?rollback=VERSION")
+		return problem.BadRequest("missing the version to restore: ?rollback=VERSION")
 	}
 	return r.changeConfig(func(config *jsonConfig, options ...recipes.ConfigSetOption) (configVersion, error) {
 		return config.Rollback(r.ctx, int64(min(version, 1<<62)), options...)
@@ -232,7 +233,7 @@ func (r *request) configGuard(config *jsonConfig) (_ []recipes.ConfigSetOption, 
 	current, err := config.Get(r.ctx)
 	switch {
 	case errors.Is(err, recipes.ErrNoVersion):
-		err = problemOf(wire.CodeMismatch, "If-Match: the configuration has no value")
+		err = problem.Of(wire.CodeMismatch, "If-Match: the configuration has no value")
 	case err == nil, errors.Is(err, recipes.ErrInvalid):
 		err = r.match.check(current.Zxid)
 	}
@@ -247,5 +248,5 @@ func (r *request) replayedVersion(config *jsonConfig) (configVersion, error) {
 		return versions[at], nil
 	}
 	detail := fmt.Sprintf("this request was applied at zxid %v, but its version is no longer in the history", r.zxid)
-	return configVersion{}, cmp.Or(err, error(problemOf(wire.CodeAlreadyApplied, detail)))
+	return configVersion{}, cmp.Or(err, error(problem.Of(wire.CodeAlreadyApplied, detail)))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/clientside/batchdelete"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 var batchesParam = param{"batches", "with recursive, delete a subtree that is too large for one transaction in several", booleanSchema}
@@ -16,7 +17,7 @@ var batchesParam = param{"batches", "with recursive, delete a subtree that is to
 // header apply to each batch.
 func (r *request) deleteInBatches(path string) error {
 	if r.query.Has(versionParam.name) || r.match.given || r.Header.Get(keyHeader) != "" {
-		return badRequest("batches=true may take several transactions; omit version, %s and %s", ifMatch, keyHeader)
+		return problem.BadRequest("batches=true may take several transactions; omit version, %s and %s", ifMatch, keyHeader)
 	}
 	d := batchdelete.Deletion{
 		Children: func(path string) ([]string, error) {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/test/support/generated"
 )
 
@@ -30,7 +31,7 @@ func TestFieldDescriptions(t *testing.T) {
 			add(f.Type)
 		}
 	}
-	add(reflect.TypeFor[problem]())
+	add(reflect.TypeFor[problem.Problem]())
 	for _, r := range routes() {
 		add(reflect.TypeOf(r.accepts))
 		for _, success := range r.returns {

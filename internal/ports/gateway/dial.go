@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/network/reach"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -22,12 +23,12 @@ func dial(ctx context.Context, config client.Config) (*client.Client, error) {
 			if errors.Is(err, code) {
 				rejections++
 				if rejections > 1 {
-					cancel(limitProblem(code, err.Error()))
+					cancel(problem.Limit(code, err.Error()))
 				}
 			}
 		}
 	}}), config)
-	if p, ok := errors.AsType[*problem](context.Cause(ctx)); ok && err != nil {
+	if p, ok := errors.AsType[*problem.Problem](context.Cause(ctx)); ok && err != nil {
 		return nil, p
 	}
 	return c, err

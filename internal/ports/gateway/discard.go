@@ -61,7 +61,7 @@ func (r *request) discard(path string, z client.Zxid) (found bool, err error) {
 func (r *request) failAfterCreate(path string, z client.Zxid, cause error) error {
 	p := r.problem(cause)
 	// After status 401, a client retries with its renewed token.
-	retried := r.Header.Get(keyHeader) != "" && (p.transient() || p.Outcome != "" || r.moved(cause) || p.Status == http.StatusUnauthorized)
+	retried := r.Header.Get(keyHeader) != "" && (p.Transient() || p.Outcome != "" || r.moved(cause) || p.Status == http.StatusUnauthorized)
 	if !retried {
 		if _, err := r.discard(path, z); err == nil {
 			return cause

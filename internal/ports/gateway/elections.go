@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -83,7 +84,7 @@ func getElection(r *request) error {
 		return r.followNode(path, func() error { return r.followElection(path) })
 	}
 	if r.query.Has("since") {
-		return badRequest("since requires ?follow=true")
+		return problem.BadRequest("since requires ?follow=true")
 	}
 	term, err := r.leader(path)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -26,7 +27,7 @@ const (
 // the client would wrongly assume that nothing is changing.
 func (r *request) follow(paths []string, serve func() error) error {
 	if r.caller.stale {
-		return badRequest("an event stream cannot use level=stale")
+		return problem.BadRequest("an event stream cannot use level=stale")
 	}
 	r.body.release()
 	done, err := r.admitStream()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/network/clientcerts"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/internal/service/inprocess"
 )
@@ -91,27 +92,27 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Cache-Control", "no-store")
 	if p := g.refusal(r); p != nil {
-		p.write(w, r)
+		writeProblem(w, r, p)
 		return
 	}
 	if _, pattern := g.mux.Handler(r); pattern != "" {
 		g.mux.ServeHTTP(w, r)
 		return
 	}
-	g.unknownPath(r).write(w, r)
+	writeProblem(w, r, g.unknownPath(r))
 }
 
 // refusal returns the error response for a request that must be rejected before routing, or nil if
 // r is acceptable.
-func (g *Gateway) refusal(r *http.Request) *problem {
+func (g *Gateway) refusal(r *http.Request) *problem.Problem {
 	if err := g.origins.Check(r); err != nil {
-		return &problem{Status: http.StatusForbidden, Code: "CrossOrigin", Detail: "write request from another site rejected: " + err.Error()}
+		return &problem.Problem{Status: http.StatusForbidden, Code: "CrossOrigin", Detail: "write request from another site rejected: " + err.Error()}
 	}
 	if !g.hostAllowed(r) {
-		return &problem{Status: http.StatusForbidden, Code: "Host", Detail: "requests without a login must use localhost or an IP address as the host, to prevent DNS rebinding"}
+		return &problem.Problem{Status: http.StatusForbidden, Code: "Host", Detail: "requests without a login must use localhost or an IP address as the host, to prevent DNS rebinding"}
 	}
 	if path := r.URL.EscapedPath(); strings.Contains(path, "//") || strings.Contains(path+"/", "/./") || strings.Contains(path+"/", "/../") {
-		return &problem{Status: http.StatusBadRequest, Code: "BadArguments", Detail: "the path contains an empty, . or .. component"}
+		return &problem.Problem{Status: http.StatusBadRequest, Code: "BadArguments", Detail: "the path contains an empty, . or .. component"}
 	}
 	return nil
 }
@@ -133,7 +134,7 @@ func (g *Gateway) hostAllowed(r *http.Request) bool {
 }
 
 // unknownPath returns the 404 or 405 response for a request that matches no route.
-func (g *Gateway) unknownPath(r *http.Request) *problem {
+func (g *Gateway) unknownPath(r *http.Request) *problem.Problem {
 	var allowed []string
 	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete} {
 		other := *r
@@ -144,9 +145,9 @@ func (g *Gateway) unknownPath(r *http.Request) *problem {
 	}
 	if len(allowed) > 0 {
 		allow := strings.Join(allowed, ", ")
-		return &problem{Status: http.StatusMethodNotAllowed, Code: "Method", Detail: r.Method + " is not allowed on this resource; use " + allow, allow: allow}
+		return &problem.Problem{Status: http.StatusMethodNotAllowed, Code: "Method", Detail: r.Method + " is not allowed on this resource; use " + allow, Allow: allow}
 	}
-	return &problem{Status: http.StatusNotFound, Code: "UnknownResource", Detail: "no such resource; see GET / for examples. Nodes are under /v1/nodes/"}
+	return &problem.Problem{Status: http.StatusNotFound, Code: "UnknownResource", Detail: "no such resource; see GET / for examples. Nodes are under /v1/nodes/"}
 }
 
 // Timeouts.
@@ -176,9 +177,9 @@ func (g *Gateway) answer(w http.ResponseWriter, hr *http.Request, to route) {
 			return
 		}
 		began = r.began
-		_, final := errors.AsType[*problem](err)
+		_, final := errors.AsType[*problem.Problem](err)
 		if final || !r.moved(err) || outcome(err) != "" || time.Now().After(r.deadline()) || hr.Context().Err() != nil {
-			r.problem(err).write(w, hr)
+			writeProblem(w, hr, r.problem(err))
 			return
 		}
 		if r.shared != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -38,16 +39,16 @@ func (r *request) checkGuards() error {
 		switch {
 		case len(values) == 0, harmless:
 		case slices.Contains(values, ""):
-			return badRequest("the header %s is empty; give it a value or omit it", name)
+			return problem.BadRequest("the header %s is empty; give it a value or omit it", name)
 		case len(values) > 1 && name != ifMatch:
-			return badRequest("the header %s is given %d times", name, len(values))
+			return problem.BadRequest("the header %s is given %d times", name, len(values))
 		case name == holdHeader && !slices.Contains(r.route.guards, name):
-			return badRequest("the header %s guards writes of nodes, configurations and instances, and releases", name)
+			return problem.BadRequest("the header %s guards writes of nodes, configurations and instances, and releases", name)
 		case name != sessionHeader && !slices.Contains(r.route.guards, name):
-			return badRequest("this request does not support the header %s; supported guards: %s",
+			return problem.BadRequest("this request does not support the header %s; supported guards: %s",
 				name, cmp.Or(strings.Join(r.route.guards, ", "), "none"))
 		case name == keyHeader && len(values[0]) > wire.KeyBytesMax:
-			return badRequest("the header %s is longer than %d bytes", name, wire.KeyBytesMax)
+			return problem.BadRequest("the header %s is longer than %d bytes", name, wire.KeyBytesMax)
 		}
 	}
 	var err error
@@ -76,7 +77,7 @@ func parseHold(text string) (hold, error) {
 	path, pathErr := url.PathUnescape(text[:max(at, 0)])
 	fence, fenceErr := usertext.Uint(text[at+1:])
 	if !strings.HasPrefix(path, "/") || pathErr != nil || fenceErr != nil || fence == 0 {
-		return hold{}, badRequest("the header %s is not the hold that POST /v1/locks returned, such as /locks/a/lock-0000000001@0x1f", holdHeader)
+		return hold{}, problem.BadRequest("the header %s is not the hold that POST /v1/locks returned, such as /locks/a/lock-0000000001@0x1f", holdHeader)
 	}
 	return hold{path, client.Zxid(fence)}, nil
 }
@@ -90,8 +91,8 @@ func (h hold) checks() []client.Op {
 	return []client.Op{client.CheckOp(h.path, client.IfCzxid(h.fence))}
 }
 
-func (h hold) lost() *problem {
-	return &problem{Status: http.StatusPreconditionFailed, Code: "HoldLost", Path: h.path, Detail: "nothing was written: " + h.String() + " is no longer held"}
+func (h hold) lost() *problem.Problem {
+	return &problem.Problem{Status: http.StatusPreconditionFailed, Code: "HoldLost", Path: h.path, Detail: "nothing was written: " + h.String() + " is no longer held"}
 }
 
 // match is an If-Match header (RFC 9110, section 13.1.1).
@@ -110,12 +111,12 @@ func parseIfMatch(header string) (match, error) {
 		text, closed := strings.CutSuffix(text, `"`)
 		zxid, err := usertext.Uint(text)
 		if !opened || !closed || err != nil {
-			return m, badRequest("If-Match: want the ETag of a read, such as \"0x1f\" with its quotes, not %s", header)
+			return m, problem.BadRequest("If-Match: want the ETag of a read, such as \"0x1f\" with its quotes, not %s", header)
 		}
 		m.tags = append(m.tags, client.Zxid(zxid))
 	}
 	if len(m.tags) > tagsMax {
-		return m, badRequest("If-Match: the limit is %d ETags", tagsMax)
+		return m, problem.BadRequest("If-Match: the limit is %d ETags", tagsMax)
 	}
 	slices.Sort(m.tags)
 	return m, nil
@@ -127,7 +128,7 @@ func (m match) check(mzxid client.Zxid) error {
 	if len(m.tags) == 0 || slices.Contains(m.tags, mzxid) {
 		return nil
 	}
-	return problemOf(wire.CodeMismatch, "If-Match: the current ETag is "+etag(mzxid))
+	return problem.Of(wire.CodeMismatch, "If-Match: the current ETag is "+etag(mzxid))
 }
 
 // etag returns the ETag of a value that transaction z wrote.
@@ -169,9 +170,9 @@ func (r *request) createOnly() (bool, error) {
 	case tag == "":
 		return false, nil
 	case tag != "*":
-		return false, badRequest("If-None-Match: want *, which only creates, not %q", tag)
+		return false, problem.BadRequest("If-None-Match: want *, which only creates, not %q", tag)
 	case r.conditional():
-		return false, badRequest("If-None-Match: * cannot be combined with If-Match or version")
+		return false, problem.BadRequest("If-None-Match: * cannot be combined with If-Match or version")
 	}
 	r.precondition = client.ErrNodeExists
 	return true, nil

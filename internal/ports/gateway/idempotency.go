@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -25,7 +26,7 @@ func (r *request) withSequence(ctx context.Context) (context.Context, error) {
 	case err != nil || !given:
 		return ctx, err
 	case n == 0 || r.Header.Get(keyHeader) == "":
-		return nil, badRequest("sequence must be positive, and requires the header %s", keyHeader)
+		return nil, problem.BadRequest("sequence must be positive, and requires the header %s", keyHeader)
 	default:
 		return client.WithKeySequence(ctx, n), nil
 	}
@@ -113,7 +114,7 @@ func (r *request) conclusive(err error) bool {
 		return true
 	}
 	p := r.problem(err)
-	return p.Status < http.StatusInternalServerError && !p.transient() && p.Outcome == ""
+	return p.Status < http.StatusInternalServerError && !p.Transient() && p.Outcome == ""
 }
 
 // seal records key as used after an operation finished with result and wrote nothing. Otherwise a

@@ -7,6 +7,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/schema/layout/hostport"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -30,9 +31,9 @@ type reportJSON struct {
 func (r *reportJSON) validate() error {
 	switch {
 	case r.Health != recipes.HealthPassing && r.Health != recipes.HealthCritical:
-		return badRequest("health: want passing or critical, not %q", r.Health)
+		return problem.BadRequest("health: want passing or critical, not %q", r.Health)
 	case len(r.Note) > layout.NoteBytesMax:
-		return badRequest("note: the limit is %d bytes", layout.NoteBytesMax)
+		return problem.BadRequest("note: the limit is %d bytes", layout.NoteBytesMax)
 	}
 	return nil
 }
@@ -55,13 +56,13 @@ func (r *request) instance() (recipes.InstanceRecord, sessionPath, error) {
 	case err != nil:
 		return recipes.InstanceRecord{}, sessionPath{}, err
 	case persistent && session != recipes.NoSession:
-		return recipes.InstanceRecord{}, sessionPath{}, badRequest("a persistent instance has no session; omit the header %s", sessionHeader)
+		return recipes.InstanceRecord{}, sessionPath{}, problem.BadRequest("a persistent instance has no session; omit the header %s", sessionHeader)
 	case !persistent && session == recipes.NoSession:
-		return recipes.InstanceRecord{}, sessionPath{}, badRequest("%v, or use ?persistent=true", needsSession())
+		return recipes.InstanceRecord{}, sessionPath{}, problem.BadRequest("%v, or use ?persistent=true", needsSession())
 	}
 	record, err := registry(r.client).Record(r.PathValue("name"), r.PathValue("id"), session)
 	if err != nil {
-		err = badRequest("want /v1/services/NAME/ID, each without a slash: %v", err)
+		err = problem.BadRequest("want /v1/services/NAME/ID, each without a slash: %v", err)
 	}
 	return record, r.inSession(record.Path()), err
 }
@@ -81,12 +82,12 @@ func (r *request) instanceSpec() (spec recipes.InstanceSpec, plan *healthcheck.P
 		return spec, nil, err
 	}
 	if !hostport.Valid(body.Address) {
-		return spec, nil, badRequest("address: want HOST:PORT, not %q", body.Address)
+		return spec, nil, problem.BadRequest("address: want HOST:PORT, not %q", body.Address)
 	}
 	spec = recipes.InstanceSpec{Address: body.Address, Tags: body.Tags, Metadata: body.Metadata, Health: recipes.HealthPassing, KeepHealth: true}
 	if body.Report != nil {
 		if body.Check != nil {
-			return spec, nil, badRequest("report and check are mutually exclusive")
+			return spec, nil, problem.BadRequest("report and check are mutually exclusive")
 		}
 		if err := body.Report.validate(); err != nil {
 			return spec, nil, err
@@ -97,7 +98,7 @@ func (r *request) instanceSpec() (spec recipes.InstanceSpec, plan *healthcheck.P
 		return spec, nil, err
 	}
 	if r.caller.session.IsZero() {
-		return spec, nil, badRequest("health checks need a session; report a persistent instance's health with PUT …/health")
+		return spec, nil, problem.BadRequest("health checks need a session; report a persistent instance's health with PUT …/health")
 	}
 	accepted, err := r.gateway.checks.accept(body.Check)
 	if err != nil {
@@ -181,7 +182,7 @@ func putHealth(r *request) error {
 		return err
 	}
 	if r.gateway.checks.asks(key) {
-		return &problem{Status: http.StatusConflict, Code: "Checked", Path: record.Path(), Detail: "the server probes this instance; to report its health, register it without a check or with a ttl"}
+		return &problem.Problem{Status: http.StatusConflict, Code: "Checked", Path: record.Path(), Detail: "the server probes this instance; to report its health, register it without a check or with a ttl"}
 	}
 	replayed, err := r.once(func(commit recipes.CommitFunc) error { return record.SetHealth(r.ctx, body.Health, body.Note, commit) })
 	if err != nil {

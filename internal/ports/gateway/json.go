@@ -14,6 +14,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -32,10 +33,10 @@ func (r *request) readJSON(v any) error {
 func decodeJSON(body []byte, v any) error {
 	body = bytes.TrimPrefix(body, []byte("\ufeff"))
 	if bytes.HasPrefix(body, []byte("\xff\xfe")) || bytes.HasPrefix(body, []byte("\xfe\xff")) {
-		return badRequest("the body is UTF-16, not UTF-8; convert it first")
+		return problem.BadRequest("the body is UTF-16, not UTF-8; convert it first")
 	}
 	if !utf8.Valid(body) {
-		return badRequest("the JSON body is not UTF-8; use base64 for binary values")
+		return problem.BadRequest("the JSON body is not UTF-8; use base64 for binary values")
 	}
 	// Check the syntax first: the decoder's depth limit bounds the recursion in checkValue. That
 	// function finds repeated names, because it knows which of them match the same field.
@@ -43,12 +44,12 @@ func decodeJSON(body []byte, v any) error {
 	d := jsontext.NewDecoder(bytes.NewBuffer(body), repeats) // it reads a Buffer in place
 	if _, err := d.ReadValue(); err != nil {
 		if jsontext.Value(body).IsValid(repeats, jsontext.AllowInvalidUTF8(true)) {
-			return badRequest("the body contains an unpaired UTF-16 surrogate; use base64 for binary values")
+			return problem.BadRequest("the body contains an unpaired UTF-16 surrogate; use base64 for binary values")
 		}
 		return invalidJSON(err)
 	}
 	if _, err := d.ReadToken(); err != io.EOF {
-		return badRequest("the body has more than one JSON value")
+		return problem.BadRequest("the body has more than one JSON value")
 	}
 	d.Reset(bytes.NewBuffer(body), repeats)
 	root := jsonField{name: "the body", typ: reflect.TypeOf(v)}
@@ -60,7 +61,7 @@ func decodeJSON(body []byte, v any) error {
 		return invalidJSON(corrupt)
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return badRequest("%s: want %s, not %s", innermost(root, wrong.Field), kindOf(wrong.Type), wrong.Value)
+		return problem.BadRequest("%s: want %s, not %s", innermost(root, wrong.Field), kindOf(wrong.Type), wrong.Value)
 	}
 	if err != nil {
 		return invalidJSON(err)
@@ -72,7 +73,7 @@ func invalidJSON(err error) error {
 	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		err = syntax.Err
 	}
-	return badRequest("invalid JSON body: %s", strings.TrimPrefix(err.Error(), "json: "))
+	return problem.BadRequest("invalid JSON body: %s", strings.TrimPrefix(err.Error(), "json: "))
 }
 
 // innermost returns the name of the last struct field on a dotted path below field. The path may
@@ -113,7 +114,7 @@ func checkValue(d *jsontext.Decoder, field jsonField) error {
 	case err != nil:
 		return invalidJSON(err)
 	case field.rule == "guard" && (kind == 'n' || kind == '"' && token.String() == ""), field.rule == "nonnull" && kind == 'n':
-		return badRequest("the guard %s is empty; give it a value or omit it", field.name)
+		return problem.BadRequest("the guard %s is empty; give it a value or omit it", field.name)
 	case kind != '{' && kind != '[':
 		return nil
 	}
@@ -127,7 +128,7 @@ func checkValue(d *jsontext.Decoder, field jsonField) error {
 	seen := map[string]bool{}
 	for n := 0; d.PeekKind() != '}' && d.PeekKind() != ']'; n++ {
 		if n == limit {
-			return problemOf(wire.CodeTooMany, fmt.Sprintf("%s has too many elements: the limit is %d", field.name, limit))
+			return problem.Of(wire.CodeTooMany, fmt.Sprintf("%s has too many elements: the limit is %d", field.name, limit))
 		}
 		element := jsonField{name: field.name, typ: rawJSONType}
 		if kind == '{' {
@@ -137,7 +138,7 @@ func checkValue(d *jsontext.Decoder, field jsonField) error {
 			}
 			element = memberOf(t, name.String())
 			if seen[element.name] {
-				return badRequest("the body has %q twice in one object", element.name)
+				return problem.BadRequest("the body has %q twice in one object", element.name)
 			}
 			seen[element.name] = true
 		} else if t.Kind() == reflect.Slice && t != rawJSONType {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -41,11 +42,11 @@ func (r *request) limiter() (path string, rate float64, burst int, _ error) {
 	path, pathErr := r.named("limiter", layout.LimitersRoot)
 	rate, rateErr := strconv.ParseFloat(r.query.Get(rateParam.name), 64)
 	if rateErr != nil {
-		rateErr = badRequest("rate: want tokens per second, such as 0.5, not %q", r.query.Get(rateParam.name))
+		rateErr = problem.BadRequest("rate: want tokens per second, such as 0.5, not %q", r.query.Get(rateParam.name))
 	}
 	tokens, given, err := r.number(burstParam.name)
 	if err == nil && (!given || tokens > math.MaxInt32) {
-		err = badRequest("burst: want a number from 1 to %d", math.MaxInt32)
+		err = problem.BadRequest("burst: want a number from 1 to %d", math.MaxInt32)
 	}
 	return path, rate, int(tokens), cmp.Or(pathErr, rateErr, err)
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -72,15 +73,15 @@ func newLimits(s Server, streams int) *limits {
 
 // reject counts a request that exceeds a limit, reports it to the server, and returns its error
 // response.
-func (l *limits) reject(which limit, format string, args ...any) *problem {
+func (l *limits) reject(which limit, format string, args ...any) *problem.Problem {
 	l.rejected[which].Add(1)
 	reason := fmt.Sprintf(format, args...)
 	l.server.ReportHTTPLimit(reason)
-	return problemOf(wire.CodeBusy, reason+"; retry later or use another server")
+	return problem.Of(wire.CodeBusy, reason+"; retry later or use another server")
 }
 
 // rejectBodies is like reject, for a request body or response for which there is no memory.
-func (l *limits) rejectBodies(what string) *problem {
+func (l *limits) rejectBodies(what string) *problem.Problem {
 	return l.reject(limitBodies, "HTTP %s have used up their share of --memory-limit", what)
 }
 
@@ -105,7 +106,7 @@ func (r *request) admitStream() (release func(), err error) {
 	}
 	if limit, ok := count.add(namespace, 1); !ok {
 		p := l.reject(limitStreams, "HTTP stream and wait limit (%d) reached", limit)
-		p.disconnect = true
+		p.Disconnect = true
 		return nil, p
 	}
 	return func() { count.remove(namespace, 1) }, nil

@@ -17,6 +17,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/network/clientcerts"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -147,10 +148,10 @@ func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 		tooLong = l.longHeads.Add(bytes) > longHeadsBytesMax
 		defer l.longHeads.Add(-bytes)
 	}
-	var p *problem
+	var p *problem.Problem
 	switch g := l.gateway.Load(); {
 	case g == nil:
-		p = problemOf(wire.CodeNoQuorum, "the server is starting: see its log")
+		p = problem.Of(wire.CodeNoQuorum, "the server is starting: see its log")
 	case r.Context().Value(excessKey{}) != nil:
 		p = g.limits.reject(limitConnections, "HTTP connection limit (%d) reached", l.conns.limit)
 		w.Header().Set("Connection", "close") // close the connection even if it is HTTP/2 and shared
@@ -171,8 +172,8 @@ func (l *Listener) ServeHTTP(to http.ResponseWriter, r *http.Request) {
 		return
 	}
 	limitBodyTime(w, r)
-	p.disconnect = true
-	p.write(w, r)
+	p.Disconnect = true
+	writeProblem(w, r, p)
 }
 
 // headBytes returns the size of r's URL and headers.

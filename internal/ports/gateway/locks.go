@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -81,7 +82,7 @@ func postLock(r *request) error {
 			return recipes.NewLock(r.client, path, options(library)...).Join(r.ctx, commit)
 		}, func(c contenderJSON) any { return holdJSON{path, c.Hold, c.Fence, c.Ticket} })
 	} else if shared {
-		return badRequest("shared requires ?ticket=new")
+		return problem.BadRequest("shared requires ?ticket=new")
 	}
 	h, err := r.acquire(path, func(library recipes.Library, queue bool, commit recipes.CommitFunc) (recipes.Ticket, error) {
 		return recipes.NewLock(r.client, path, options(library)...).Enter(r.ctx, queue, commit)

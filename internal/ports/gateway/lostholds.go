@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 // holdsMax limits the holds that one renewal can ask about.
@@ -20,13 +21,13 @@ type renewalJSON struct {
 // the request's wait parameter for one to be lost.
 func (r *request) lostHolds(texts []string) ([]string, error) {
 	if len(texts) > holdsMax {
-		return nil, badRequest("holds: the limit is %d", holdsMax)
+		return nil, problem.BadRequest("holds: the limit is %d", holdsMax)
 	}
 	holds := make([]hold, len(texts))
 	for i, text := range texts {
 		var err error
 		if holds[i], err = parseHold(text); err != nil || text == "" {
-			return nil, badRequest("holds: %q is not a hold, such as /locks/a/lock-0000000001@0x1f", text)
+			return nil, problem.BadRequest("holds: %q is not a hold, such as /locks/a/lock-0000000001@0x1f", text)
 		}
 	}
 	w, err := r.beginWait()

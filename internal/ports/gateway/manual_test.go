@@ -5,6 +5,8 @@ import (
 	"os"
 	"regexp"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 func TestManualListsErrorCodesWithTheirStatus(t *testing.T) {
@@ -13,7 +15,7 @@ func TestManualListsErrorCodesWithTheirStatus(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := map[string]int{}
-	for code, status := range statuses {
+	for code, status := range problem.Statuses {
 		want[code.Name()] = status
 	}
 	for _, p := range recipeProblems {

@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 // namespaceParam is accepted by every route, so that clients can always send it. Public routes
@@ -32,7 +33,7 @@ func (r *request) enterNamespace() error {
 	// Do not report an unknown namespace with status 404, which a client would take to mean that
 	// the node or lock is absent.
 	if _, unknown := errors.AsType[*namespace.UnknownError](err); unknown {
-		return &problem{Status: http.StatusBadRequest, Code: "NoNamespace", Detail: err.Error() + "; see GET /v1/namespaces"}
+		return &problem.Problem{Status: http.StatusBadRequest, Code: "NoNamespace", Detail: err.Error() + "; see GET /v1/namespaces"}
 	} else if err != nil {
 		return err
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 var openapiRoutes = []route{{
@@ -112,7 +114,7 @@ func (r *route) describeParameters() []object {
 func (r *route) describeResponses(types schemas) map[string]object {
 	responses := map[string]object{"default": {
 		"description": `an RFC 9457 problem document; this attempt changed nothing unless outcome is "unknown"`,
-		"content":     object{mediaProblem: object{"schema": types.of(reflect.TypeFor[problem](), false)}},
+		"content":     object{mediaProblem: object{"schema": types.of(reflect.TypeFor[problem.Problem](), false)}},
 	}}
 	headers := object{}
 	for name, about := range responseHeaders {

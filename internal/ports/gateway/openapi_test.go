@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 // A client that is made from the description finds every resource in it, with its parameters.
@@ -72,7 +74,7 @@ func FuzzTransaction(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var transaction transactionJSON
 		if err := decodeJSON(body, &transaction); err != nil {
-			if p, ok := err.(*problem); !ok || p.Status != http.StatusBadRequest || p.Detail == "" {
+			if p, ok := err.(*problem.Problem); !ok || p.Status != http.StatusBadRequest || p.Detail == "" {
 				t.Errorf("%q: %v", body, err)
 			}
 			return

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -90,7 +91,7 @@ func (r *request) sessionOptions() (time.Duration, error) {
 			continue
 		}
 		if r.query.Has(name) && r.query.Get(name) != *value {
-			return 0, badRequest("%s differs between the query and the body", name)
+			return 0, problem.BadRequest("%s differs between the query and the body", name)
 		}
 		r.query.Set(name, *value)
 	}
@@ -99,13 +100,13 @@ func (r *request) sessionOptions() (time.Duration, error) {
 	switch {
 	case err != nil:
 	case r.query.Has("renew") && renew != renewRequests:
-		err = badRequest("renew: %q is not supported; omit it, and send PUT /v1/session every third of the TTL", renew)
+		err = problem.BadRequest("renew: %q is not supported; omit it, and send PUT /v1/session every third of the TTL", renew)
 	case len(r.query.Get("name")) > wire.NameBytesMax:
-		err = badRequest("name: the limit is %d bytes", wire.NameBytesMax)
+		err = problem.BadRequest("name: the limit is %d bytes", wire.NameBytesMax)
 	case !given:
 		ttl = ttlDefault
 	case ttl < ttlMin || ttl > ttlMax:
-		err = badRequest("ttl: want a duration from %v to %v, not %v", ttlMin, ttlMax, ttl)
+		err = problem.BadRequest("ttl: want a duration from %v to %v, not %v", ttlMin, ttlMax, ttl)
 	}
 	return ttl, err
 }
@@ -116,7 +117,7 @@ func postSession(r *request) error {
 		return err
 	}
 	if !r.caller.session.IsZero() {
-		return badRequest("the request already has a session; omit the header %s", sessionHeader)
+		return problem.BadRequest("the request already has a session; omit the header %s", sessionHeader)
 	}
 	config := r.gateway.clients.configOf(r.caller)
 	config.SessionTimeout, config.Renew = ttl, false

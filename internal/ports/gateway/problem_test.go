@@ -20,7 +20,7 @@ func TestReadOnlyProblemHasItsReason(t *testing.T) {
 	for reason, want := range map[client.Reason]string{client.ReasonNone: "", client.ReasonReadOnly: "read-only"} {
 		for _, code := range []client.Code{wire.CodeThrottled, wire.CodeNoAuth} {
 			p := new(request).rejected(&client.Error{Code: code, Reason: reason, Op: "set", Path: "/app"})
-			if p.Reason != want || p.disconnect != (want != "" && code == wire.CodeNoAuth) {
+			if p.Reason != want || p.Disconnect != (want != "" && code == wire.CodeNoAuth) {
 				t.Errorf("%v with reason %d: got %+v", code, reason, p)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -50,9 +51,9 @@ type finishJSON struct {
 }
 
 type batchResultJSON struct {
-	Finished []finishedJSON `json:"finished"`          // one outcome per entry of `finish`
-	Items    []itemJSON     `json:"items"`             // the newly claimed items
-	Problem  *problem       `json:"problem,omitempty"` // why no item was claimed
+	Finished []finishedJSON   `json:"finished"`          // one outcome per entry of `finish`
+	Items    []itemJSON       `json:"items"`             // the newly claimed items
+	Problem  *problem.Problem `json:"problem,omitempty"` // why no item was claimed
 }
 
 // A finish is an entry of a batch.
@@ -87,7 +88,7 @@ func postBatch(r *request) error {
 	}
 	defer w.end()
 	if w.waits && len(b.finishes) > 0 {
-		return badRequest("a request that finishes items cannot wait; send the two separately")
+		return problem.BadRequest("a request that finishes items cannot wait; send the two separately")
 	}
 	var taken []recipes.Item
 	answer := batchResultJSON{Finished: []finishedJSON{}, Items: []itemJSON{}}
@@ -137,7 +138,7 @@ func readBatch(r *request) (*batch, error) {
 		return nil, err
 	}
 	if len(body.Finish) > finishesMax {
-		return nil, badRequest("finish: the limit is %d items", finishesMax)
+		return nil, problem.BadRequest("finish: the limit is %d items", finishesMax)
 	}
 	b := &batch{request: r, path: path, policy: policy, take: int(min(take, queueitem.TakesMax))}
 	seen := make(map[hold]bool, len(body.Finish))
@@ -148,13 +149,13 @@ func readBatch(r *request) (*batch, error) {
 		}
 		switch {
 		case err != nil:
-			return nil, badRequest("finish: %q is not the hold of an item in %s", entry.Hold, path)
+			return nil, problem.BadRequest("finish: %q is not the hold of an item in %s", entry.Hold, path)
 		case seen[h]:
-			return nil, badRequest("finish: the hold %s is given twice", entry.Hold)
+			return nil, problem.BadRequest("finish: the hold %s is given twice", entry.Hold)
 		case !slices.Contains([]string{actionAck, actionRetry, actionRefund, actionRelease}, entry.Action):
-			return nil, badRequest("action: want ack, retry, refund or release, not %q", entry.Action)
+			return nil, problem.BadRequest("action: want ack, retry, refund or release, not %q", entry.Action)
 		case entry.Error != nil && entry.Action != actionRetry:
-			return nil, badRequest("error: only the action retry stores an error")
+			return nil, problem.BadRequest("error: only the action retry stores an error")
 		}
 		seen[h] = true
 		f := &finish{hold: h, action: entry.Action}
@@ -182,7 +183,7 @@ func (b *batch) reserveMemory() (atOnce int, _ error) {
 // exchange makes the request's one write with an idempotency key: it acknowledges items and claims
 // others. It returns an error if the client must repeat the request. If only the claims have failed,
 // and the response has to report finished items, it returns a problem instead.
-func (b *batch) exchange(w *wait, commit recipes.CommitFunc) ([]recipes.Item, *problem, error) {
+func (b *batch) exchange(w *wait, commit recipes.CommitFunc) ([]recipes.Item, *problem.Problem, error) {
 	e := recipes.Exchange{Take: b.take, Wait: w.waits, MaxAttempts: int(b.policy.MaxAttempts)}
 	var acks []*finish
 	for _, f := range b.finishes {
@@ -214,7 +215,7 @@ func (b *batch) exchange(w *wait, commit recipes.CommitFunc) ([]recipes.Item, *p
 		}
 	}
 	if err != nil {
-		return nil, b.problem(err).titled(), nil
+		return nil, b.problem(err).Titled(), nil
 	}
 	return taken, nil, nil
 }
@@ -237,7 +238,7 @@ func (b *batch) finishAlone(f *finish) {
 	case errors.Is(err, recipes.ErrLost):
 		f.result.State = stateLost
 	default:
-		f.result.State, f.result.Problem = stateHeld, b.problem(err).titled()
+		f.result.State, f.result.Problem = stateHeld, b.problem(err).Titled()
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -64,7 +65,7 @@ func (r *request) changeQueue(change func(*recipes.Queue) error) error {
 	}
 	_, err = r.once(func(commit recipes.CommitFunc) error { return change(recipes.NewQueue(r.client, path).Through(commit)) })
 	if errors.Is(err, recipes.ErrHeld) {
-		return problemOf(wire.CodeNodeExists, "a consumer has claimed the item; wait for it, or end its session first")
+		return problem.Of(wire.CodeNodeExists, "a consumer has claimed the item; wait for it, or end its session first")
 	} else if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -54,9 +55,9 @@ type finishedJSON struct {
 	// State is the outcome: `done`, `ready`, `delayed` or `failed`; `lost` if the claim was gone,
 	// `repeated` if it was gone and an earlier request had the same key, or `held` if the write
 	// failed.
-	State    string   `json:"state"`
-	Warnings []string `json:"warnings,omitempty"` // what could not be done as requested
-	Problem  *problem `json:"problem,omitempty"`  // why the write failed, for the state `held`
+	State    string           `json:"state"`
+	Warnings []string         `json:"warnings,omitempty"` // what could not be done as requested
+	Problem  *problem.Problem `json:"problem,omitempty"`  // why the write failed, for the state `held`
 }
 
 type requeueJSON struct {
@@ -80,7 +81,7 @@ func (r *request) policy(path string) (p queueitem.Policy, err error) {
 	}
 	p.MaxAttempts, p.RetryDelay, p.MaxRetryDelay = int64(min(attempts, math.MaxInt32)), first, longest
 	if p = p.WithDefaults(); p.MaxRetryDelay < p.RetryDelay {
-		err = badRequest("max_retry_delay must be at least retry_delay")
+		err = problem.BadRequest("max_retry_delay must be at least retry_delay")
 	}
 	return p, cmp.Or(attemptsErr, firstErr, longestErr, err)
 }
@@ -92,7 +93,7 @@ func (r *request) targetQueue(from string) (string, error) {
 		return "", err
 	}
 	if _, err := r.client.Chroot(to); err != nil || !queueitem.CanMove(from, to) {
-		return "", badRequest("to: want a queue other than %s", from)
+		return "", problem.BadRequest("to: want a queue other than %s", from)
 	}
 	return to, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
@@ -250,7 +251,7 @@ func getItems(r *request) error {
 	}
 	only := r.query.Get(stateParam.name)
 	if r.query.Has(stateParam.name) && !slices.Contains(itemStates, only) {
-		return badRequest("state: want one of %s, not %q", strings.Join(itemStates, ", "), only)
+		return problem.BadRequest("state: want one of %s, not %q", strings.Join(itemStates, ", "), only)
 	}
 	if err := r.expectPage(path, 0, true); err != nil {
 		return err
@@ -391,7 +392,7 @@ func postDue(r *request) error {
 		return err
 	}
 	if _, err := r.write(nil, ops, nil); errors.Is(err, client.ErrNoNode) {
-		return problemOf(wire.CodeNoNode, "the item is not delayed, or has left the queue")
+		return problem.Of(wire.CodeNoNode, "the item is not delayed, or has left the queue")
 	} else if err != nil {
 		return err
 	}

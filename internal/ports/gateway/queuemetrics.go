@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/base/metric"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -25,7 +26,7 @@ func (r *request) wantsMetrics() (bool, error) {
 	case format == "json" || format == "prometheus":
 		return format == "prometheus", nil
 	default:
-		return false, badRequest("format: want json or prometheus, not %q", format)
+		return false, problem.BadRequest("format: want json or prometheus, not %q", format)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 var (
@@ -31,7 +32,7 @@ func postRelease(r *request) error {
 	}
 	switch moves := r.query.Has(moveParam.name); {
 	case moves && (delays || refunds):
-		return badRequest("to cannot be combined with delay or refund")
+		return problem.BadRequest("to cannot be combined with delay or refund")
 	case moves:
 		return r.moveItem()
 	case refunds && delays:

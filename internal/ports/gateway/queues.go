@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -129,7 +130,7 @@ func (e *enqueueJSON) options() (options []recipes.PutOption, err error) {
 	var keep time.Duration
 	if e.Keep != nil {
 		if keep, err = parseDelay(*e.Keep); err != nil || keep == 0 || e.Key == nil {
-			return nil, badRequest("keep: want a key and a positive duration of at most 34 years, not %q", *e.Keep)
+			return nil, problem.BadRequest("keep: want a key and a positive duration of at most 34 years, not %q", *e.Keep)
 		}
 	}
 	if e.Key != nil {
@@ -140,7 +141,7 @@ func (e *enqueueJSON) options() (options []recipes.PutOption, err error) {
 
 func checkPriority(priority int64) error {
 	if priority < 0 || priority > 999 {
-		return badRequest("priority: want 0 to 999, not %d", priority)
+		return problem.BadRequest("priority: want 0 to 999, not %d", priority)
 	}
 	return nil
 }
@@ -164,7 +165,7 @@ func (e *enqueueJSON) putOps(r *request, data []byte, position string) ([]client
 	var delay time.Duration
 	if e.Delay != nil {
 		if delay, err = parseDelay(*e.Delay); err != nil {
-			return nil, badRequest("delay: %v", err)
+			return nil, problem.BadRequest("delay: %v", err)
 		}
 	}
 	key := r.Header.Get(keyHeader)
@@ -315,7 +316,7 @@ func (r *request) failuresOf(paths []string) map[int][]queueitem.Failure {
 // ackOp returns the operation that removes the item that the request holds.
 func (r *request) ackOp() (client.Op, error) {
 	if r.hold == (hold{}) {
-		return client.Op{}, badRequest("pass the item's hold in the header %s", holdHeader)
+		return client.Op{}, problem.BadRequest("pass the item's hold in the header %s", holdHeader)
 	}
 	path, err := r.queue()
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 )
 
@@ -124,7 +125,7 @@ func (r *request) acquireClient() (release func(), err error) {
 	}
 	r.caller.stale = r.query.Get("level") == "stale"
 	if r.caller.stale && !r.caller.session.IsZero() {
-		return nil, badRequest("level=stale cannot use a session; omit the header %s", sessionHeader)
+		return nil, problem.BadRequest("level=stale cannot use a session; omit the header %s", sessionHeader)
 	}
 	if r.shared, release, err = r.gateway.clients.acquire(r.ctx, r.caller); err != nil {
 		return nil, err
@@ -133,15 +134,15 @@ func (r *request) acquireClient() (release func(), err error) {
 	return release, nil
 }
 
-func needsSession() *problem {
-	return badRequest("this needs a session; open one with POST /v1/sessions and pass it in the header %s", sessionHeader)
+func needsSession() *problem.Problem {
+	return problem.BadRequest("this needs a session; open one with POST /v1/sessions and pass it in the header %s", sessionHeader)
 }
 
 // readQuery parses the query string and rejects unknown or repeated parameters.
 func (r *request) readQuery() error {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return badRequest("malformed query string: %v", err)
+		return problem.BadRequest("malformed query string: %v", err)
 	}
 	var names []string
 	for _, p := range r.route.params {
@@ -155,10 +156,10 @@ func (r *request) readQuery() error {
 			} else if len(names) > 0 {
 				text += ": there are " + strings.Join(names, ", ")
 			}
-			return badRequest("%s", text)
+			return problem.BadRequest("%s", text)
 		}
 		if len(values) > 1 {
-			return badRequest("the parameter %s is given %d times", name, len(values))
+			return problem.BadRequest("the parameter %s is given %d times", name, len(values))
 		}
 	}
 	r.query = query
@@ -188,7 +189,7 @@ func value[T any](r *request, name string, parse func(string) (T, error)) (v T, 
 		return v, false, nil
 	}
 	if v, err = parse(r.query.Get(name)); err != nil {
-		return v, false, badRequest("%s: %v", name, err)
+		return v, false, problem.BadRequest("%s: %v", name, err)
 	}
 	return v, true, nil
 }
@@ -206,7 +207,7 @@ func (r *request) named(what, root string) (string, error) {
 func namedPath(what, root, name string) (string, error) {
 	switch {
 	case name == "" || name == "/":
-		return "", badRequest("the %s has no name: /v1%s/NAME", what, root)
+		return "", problem.BadRequest("the %s has no name: /v1%s/NAME", what, root)
 	case strings.HasPrefix(name, "/"):
 		return name, nil
 	}
@@ -224,11 +225,11 @@ func (r *request) freshness() ([]client.ReadOption, error) {
 	case "stale":
 		options = append(options, client.UpToDateAt(&r.upToDate))
 	default:
-		return nil, badRequest("level: want linearizable, session or stale, not %q", level)
+		return nil, problem.BadRequest("level: want linearizable, session or stale, not %q", level)
 	}
 	least, given, err := r.number("at_least")
 	if given && r.query.Has("level") {
-		return nil, badRequest("level and at_least are mutually exclusive")
+		return nil, problem.BadRequest("level and at_least are mutually exclusive")
 	}
 	if given {
 		options = append(options, client.AtLeast(client.Zxid(least)))
@@ -250,7 +251,7 @@ func (r *request) queryLevel() error {
 	case "stale":
 		return r.client.Ping(r.ctx, client.UpToDateAt(&r.upToDate))
 	default:
-		return badRequest("level: want linearizable, session or stale, not %q", level)
+		return problem.BadRequest("level: want linearizable, session or stale, not %q", level)
 	}
 }
 

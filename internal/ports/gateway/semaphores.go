@@ -8,6 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -51,7 +52,7 @@ func postSemaphore(r *request) error {
 		return recipes.NewSemaphore(r.client, path, permits).Join(r.ctx, take, commit)
 	}, func(c contenderJSON) any { return c })
 	if _, rejected := errors.AsType[*client.Error](err); errors.Is(err, client.ErrTooMany) && !rejected {
-		return badRequest("%v", err)
+		return problem.BadRequest("%v", err)
 	}
 	return err
 }
@@ -62,7 +63,7 @@ func (r *request) count(name string, absent int) (int, error) {
 	case err != nil || !given:
 		return absent, err
 	case n < 1 || n > math.MaxInt32:
-		return 0, badRequest("%s: want 1 to %d, not %d", name, math.MaxInt32, n)
+		return 0, problem.BadRequest("%s: want 1 to %d, not %d", name, math.MaxInt32, n)
 	default:
 		return int(n), nil
 	}

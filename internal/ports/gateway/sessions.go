@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -81,7 +82,7 @@ func getSessions(r *request) error {
 func (r *request) sessionID() (client.SessionID, error) {
 	id, err := usertext.Uint(r.PathValue("id"))
 	if err != nil || id == 0 {
-		return 0, badRequest("want a session ID such as 0x1f, not %q", r.PathValue("id"))
+		return 0, problem.BadRequest("want a session ID such as 0x1f, not %q", r.PathValue("id"))
 	}
 	return client.SessionID(id), r.scope.CheckSession(r.ctx, r.client, client.SessionID(id))
 }
@@ -114,7 +115,7 @@ func getSession(r *request) error {
 		paths = append([]string{}, paths[:min(len(paths), ephemeralsMax)]...)
 		return r.reply(http.StatusOK, sessionDetailJSON{nodejson.NewSession(s), paths, r.gateway.clients.writesIn(r.caller, id)})
 	}
-	return problemOf(wire.CodeNoSession, "there is no session "+id.String()+" that you may see")
+	return problem.Of(wire.CodeNoSession, "there is no session "+id.String()+" that you may see")
 }
 
 func deleteSession(r *request) error {

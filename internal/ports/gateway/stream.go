@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 const (
@@ -116,7 +117,7 @@ func (s *stream) end() {
 	if s.r.gateway.closing.Err() != nil {
 		s.buffer.WriteString(": this server is shutting down: continue at another one\n\n")
 		s.flush()
-	} else if p, ok := errors.AsType[*problem](context.Cause(s.r.ctx)); ok {
+	} else if p, ok := errors.AsType[*problem.Problem](context.Cause(s.r.ctx)); ok {
 		fmt.Fprintf(&s.buffer, ": %s\n", encodeJSON(p))
 		s.flush()
 	}
@@ -131,7 +132,7 @@ func (r *request) since() (client.Zxid, bool, error) {
 	if last := r.Header.Get("Last-Event-ID"); last != "" {
 		id, err := usertext.Uint(last)
 		if err != nil {
-			return 0, false, badRequest("Last-Event-ID: want an event ID such as 0x1f, not %q", last)
+			return 0, false, problem.BadRequest("Last-Event-ID: want an event ID such as 0x1f, not %q", last)
 		}
 		return client.Zxid(id), true, nil
 	}
@@ -146,7 +147,7 @@ func isEventSource(r *http.Request) bool {
 
 // askToReconnect reports a transient problem as an empty stream. EventSource reconnects when a
 // stream ends, but gives up permanently on any status other than 200.
-func askToReconnect(w http.ResponseWriter, r *http.Request, p *problem) {
+func askToReconnect(w http.ResponseWriter, r *http.Request, p *problem.Problem) {
 	data := fmt.Appendf(nil, ": %sretry: %d\n", encodeJSON(p), reconnectDelay.Milliseconds())
 	if id, err := usertext.Uint(r.Header.Get("Last-Event-ID")); err == nil {
 		// Repeat the ID, because an event without one may reset the client's resume position.

@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -132,11 +133,11 @@ func (r *request) parseTicket() (name string, fence client.Zxid) {
 func (r *request) findTicket(path string, purpose recipes.Purpose) (recipes.Ticket, error) {
 	name, fence := r.parseTicket()
 	if fence == 0 {
-		return recipes.Ticket{}, badRequest("ticket: want one that a POST returned, such as lock-0000000001@0x1f")
+		return recipes.Ticket{}, problem.BadRequest("ticket: want one that a POST returned, such as lock-0000000001@0x1f")
 	}
 	t, err := recipes.FindTicket(r.ctx, r.client, path, path+"/"+name, fence)
 	if err == nil && t.Purpose != purpose {
-		return t, badRequest("ticket: %q belongs to another kind of resource", name)
+		return t, problem.BadRequest("ticket: %q belongs to another kind of resource", name)
 	}
 	return t, err
 }
@@ -173,7 +174,7 @@ func (r *request) leave(path string, purpose recipes.Purpose) error {
 	_, fence := r.parseTicket()
 	err = r.releaseDenied(err, path, fence, recipes.ErrLost)
 	if errors.Is(err, recipes.ErrLost) {
-		return &problem{Status: http.StatusNotFound, Code: "NotHeld", Path: path, Detail: "this session has no such ticket in " + path}
+		return &problem.Problem{Status: http.StatusNotFound, Code: "NotHeld", Path: path, Detail: "this session has no such ticket in " + path}
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -94,7 +95,7 @@ func (g *guardJSON) guards() (guards []client.WriteOption, err error) {
 		}
 		zxid, err := usertext.Uint(z.text)
 		if err != nil {
-			return nil, badRequest("%s: %v", z.name, err)
+			return nil, problem.BadRequest("%s: %v", z.name, err)
 		}
 		guards = append(guards, z.guard(client.Zxid(zxid)))
 	}
@@ -111,9 +112,9 @@ func (o *operationJSON) ops(r *request, position string) ([]client.Op, error) {
 	}
 	switch {
 	case o.Put != nil:
-		return nil, badRequest("a transaction has no put: create with if_absent, followed by set, does the same")
+		return nil, problem.BadRequest("a transaction has no put: create with if_absent, followed by set, does the same")
 	case fields != 1:
-		return nil, badRequest("an operation is one of create, set, delete, check, absent, get, incr and enqueue")
+		return nil, problem.BadRequest("an operation is one of create, set, delete, check, absent, get, incr and enqueue")
 	case o.Enqueue != nil:
 		return o.Enqueue.ops(r, position)
 	}
@@ -189,7 +190,7 @@ func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 	for i, part := range [3][]operationJSON{t.If, t.Then, t.Else} {
 		for at := range part {
 			ops, err := part[at].ops(r, fmt.Sprint(i, at))
-			if p, ok := err.(*problem); ok {
+			if p, ok := err.(*problem.Problem); ok {
 				p.Branch, p.Operation = [3]string{"if", "then", "else"}[i], &at
 			}
 			if err != nil {

@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 var treeRoutes = []route{{
@@ -43,12 +44,12 @@ func getTree(r *request) error {
 	if asOf != "" {
 		zxid, err := usertext.Uint(asOf)
 		if err != nil || zxid == 0 {
-			return badRequest("after: want the next field of the previous page, not %q", r.query.Get("after"))
+			return problem.BadRequest("after: want the next field of the previous page, not %q", r.query.Get("after"))
 		}
 		after = "/" + after
 		options = append(options, client.AsOf(client.Zxid(zxid)))
 	} else if after != "" || r.query.Get("after") != "" {
-		return badRequest("after: want the next field of the previous page, not %q", r.query.Get("after"))
+		return problem.BadRequest("after: want the next field of the previous page, not %q", r.query.Get("after"))
 	}
 	if err := r.expectPage(r.node(), limit, withData); err != nil {
 		return err

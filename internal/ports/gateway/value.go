@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 // valueJSON is a node's value in one of three encodings. If no field is set, the value is empty.
@@ -26,13 +27,13 @@ func (v *valueJSON) bytes() ([]byte, error) {
 	}
 	switch {
 	case forms > 1:
-		return nil, badRequest("set only one of text, json or base64")
+		return nil, problem.BadRequest("set only one of text, json or base64")
 	case v.Text != nil:
 		return []byte(*v.Text), nil
 	case v.Base64 != nil:
 		data, err := base64.StdEncoding.Strict().DecodeString(*v.Base64)
 		if err != nil {
-			return nil, badRequest("base64: %v", err)
+			return nil, problem.BadRequest("base64: %v", err)
 		}
 		return data, nil
 	}
@@ -63,9 +64,9 @@ type nodeJSON struct {
 func (n *nodeJSON) setValue(data []byte, as string) error {
 	switch {
 	case as == "json" && !json.Valid(data), as == "json" && !utf8.Valid(data):
-		return &problem{Status: http.StatusNotAcceptable, Code: "NotJSON", Path: n.Path, Detail: "the value of " + n.Path + " is not JSON: ask for it as=text or as=base64"}
+		return &problem.Problem{Status: http.StatusNotAcceptable, Code: "NotJSON", Path: n.Path, Detail: "the value of " + n.Path + " is not JSON: ask for it as=text or as=base64"}
 	case as == "text" && !utf8.Valid(data):
-		return &problem{Status: http.StatusNotAcceptable, Code: "NotText", Path: n.Path, Detail: "the value of " + n.Path + " is not UTF-8: ask for it as=base64"}
+		return &problem.Problem{Status: http.StatusNotAcceptable, Code: "NotText", Path: n.Path, Detail: "the value of " + n.Path + " is not UTF-8: ask for it as=base64"}
 	case as == "json":
 		n.JSON = data
 	case as == "base64":

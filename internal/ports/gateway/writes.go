@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -73,13 +74,13 @@ func (r *request) kindOptions(c *createJSON) (options []client.CreateOption, err
 		options = append(options, client.IfAbsent())
 	}
 	if (c.TTL != "") != (c.Kind == "ttl") {
-		return nil, badRequest("kind=ttl and a ttl, such as 10m, must be set together")
+		return nil, problem.BadRequest("kind=ttl and a ttl, such as 10m, must be set together")
 	}
 	switch c.Kind {
 	case "", "persistent":
 	case "ephemeral":
 		if r.caller.session.IsZero() {
-			return nil, badRequest("an ephemeral node needs a session; open one with POST /v1/sessions and pass it in the header %s", sessionHeader)
+			return nil, problem.BadRequest("an ephemeral node needs a session; open one with POST /v1/sessions and pass it in the header %s", sessionHeader)
 		}
 		options = append(options, client.Ephemeral())
 	case "container":
@@ -87,11 +88,11 @@ func (r *request) kindOptions(c *createJSON) (options []client.CreateOption, err
 	case "ttl":
 		ttl, err := usertext.Duration(c.TTL)
 		if err != nil {
-			return nil, badRequest("ttl: %v", err)
+			return nil, problem.BadRequest("ttl: %v", err)
 		}
 		options = append(options, client.TTL(ttl))
 	default:
-		return nil, badRequest("kind: want persistent, ephemeral, container or ttl, not %q", c.Kind)
+		return nil, problem.BadRequest("kind: want persistent, ephemeral, container or ttl, not %q", c.Kind)
 	}
 	return options, nil
 }
