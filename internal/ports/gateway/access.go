@@ -114,7 +114,7 @@ func getPermissions(r *request) error {
 		answer.Refused = r.nodeRefusals(r.node())
 	}
 	if details && allowed&access.Read != 0 {
-		a := r.shared.peer().Audience(r.absolute(r.node()))
+		a := r.shared.Peer().Audience(r.absolute(r.node()))
 		answer.Audience = &audienceJSON{Open: a.Open, ACLIgnored: a.Namespaced}
 		for _, g := range a.Grants {
 			answer.Audience.Roles = append(answer.Audience.Roles, g.Role+": "+g.String())

@@ -90,7 +90,7 @@ func (b *body) read(r *request, source io.Reader, size, limit int64) (err error)
 	control := http.NewResponseController(r.w)
 	// If the budget evicts this holder, interrupt the read by expiring its deadline. The error is
 	// ignored because r.w may not support deadlines.
-	b.holder = r.shared.peer().NewHolder(func() { _ = control.SetReadDeadline(time.Now()) })
+	b.holder = r.shared.Peer().NewHolder(func() { _ = control.SetReadDeadline(time.Now()) })
 	if !b.holder.Await(ctx.Done(), budget.Input, int(reserve)*budget.RequestCopies) {
 		// Drain the body before rejecting the request, because most clients read the response only
 		// after they have sent the whole body.

@@ -14,6 +14,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
@@ -36,9 +37,9 @@ const checkRetry = 5 * time.Second
 // checks runs the health checks of the instances whose sessions are attached to this server. A
 // check is stored in its instance's record, so the next server to attach the session resumes it.
 type checks struct {
-	clients *clients
+	clients *pool.Pool
 	prober  *healthcheck.Prober // nil if only TTL checks are enabled
-	closing context.Context     // canceled to stop all checks; [clients.close] waits for them
+	closing context.Context     // canceled to stop all checks; [pool.Pool.Close] waits for them
 
 	mu      sync.Mutex
 	running map[sessionPath]*runningCheck
@@ -47,8 +48,8 @@ type checks struct {
 type runningCheck struct {
 	sessionPath
 	plan    healthcheck.Plan
-	who     caller          // the caller that registered the instance
-	shared  *shared         // the client attached to the session; the check stops when it closes
+	who     pool.Caller     // the caller that registered the instance
+	shared  *pool.Entry     // the client attached to the session; the check stops when it closes
 	reports chan assessment // holds the latest health that the instance reported itself
 	began   time.Time
 	stop    context.CancelFunc
@@ -67,7 +68,7 @@ type assessment struct {
 	note   string
 }
 
-func (c *checks) init(closing context.Context, all *clients, prober *healthcheck.Prober) {
+func (c *checks) init(closing context.Context, all *pool.Pool, prober *healthcheck.Prober) {
 	c.closing, c.clients, c.prober, c.running = closing, all, prober, map[sessionPath]*runningCheck{}
 }
 
@@ -115,7 +116,7 @@ func (c *checks) has(of sessionPath) bool {
 
 // start starts a check for an instance, replacing any previous one. If the same check is already
 // running, it continues, and the call counts as a passing report.
-func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.Plan) {
+func (c *checks) start(of sessionPath, s *pool.Entry, who pool.Caller, plan *healthcheck.Plan) {
 	c.mu.Lock()
 	k := c.running[of]
 	c.mu.Unlock()
@@ -126,15 +127,15 @@ func (c *checks) start(of sessionPath, s *shared, who caller, plan *healthcheck.
 	ctx, stop := context.WithCancel(c.closing)
 	// Store results through the caller's pooled client. Writing through the instance's session
 	// would renew that session and keep it from expiring.
-	k = &runningCheck{sessionPath: of, plan: *plan, who: who.withoutSession(), shared: s, reports: make(chan assessment, 1), began: time.Now(), stop: stop}
+	k = &runningCheck{sessionPath: of, plan: *plan, who: who.WithoutSession(), shared: s, reports: make(chan assessment, 1), began: time.Now(), stop: stop}
 	c.mu.Lock()
 	if old := c.running[of]; old != nil {
 		old.stop()
 	}
 	c.running[of] = k
 	c.mu.Unlock()
-	started := c.clients.attend(s, func() {
-		holder := s.peer().NewHolder(nil)
+	started := c.clients.Attend(s, func() {
+		holder := s.Peer().NewHolder(nil)
 		defer holder.Close()
 		// Charge the check's memory at priority Always, which cannot fail. The memory limit was
 		// already checked when the instance registered.
@@ -192,12 +193,12 @@ func (c *checks) report(of sessionPath, health assessment) {
 
 // resume starts the health checks stored in a session's service instances. It is called when the
 // session has been attached to this server.
-func (c *checks) resume(s *shared, who caller) {
+func (c *checks) resume(s *pool.Entry, who pool.Caller) {
 	var nodes []string
 	c.persist(c.closing, s, func(ctx context.Context) (err error) {
-		if nodes, err = s.client.Ephemerals(ctx, "/"); errors.Is(err, client.ErrNoAuth) {
+		if nodes, err = s.Client.Ephemerals(ctx, "/"); errors.Is(err, client.ErrNoAuth) {
 			err = c.asGateway(ctx, func(cl *client.Client) (err error) {
-				nodes, err = cl.EphemeralsOf(ctx, who.session.Session(), "/")
+				nodes, err = cl.EphemeralsOf(ctx, who.Session.Session(), "/")
 				return err
 			})
 		}
@@ -213,12 +214,12 @@ func (c *checks) resume(s *shared, who caller) {
 
 // persist retries read until it succeeds, fails permanently or s has ended. It has no retry limit,
 // because a check that is never loaded would leave its instance marked as passing.
-func (c *checks) persist(ctx context.Context, s *shared, read func(context.Context) error) {
+func (c *checks) persist(ctx context.Context, s *pool.Entry, read func(context.Context) error) {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, answerMax)
 		err := read(attempt)
 		cancel()
-		if err == nil || isPermanent(err) || s.ended() || sleep.For(ctx, checkRetry) != nil {
+		if err == nil || isPermanent(err) || s.Ended() || sleep.For(ctx, checkRetry) != nil {
 			return
 		}
 	}
@@ -230,10 +231,10 @@ func isPermanent(err error) bool {
 }
 
 // load starts the check that is stored in the session's instance at path, if there is one.
-func (c *checks) load(ctx context.Context, s *shared, who caller, path string) {
+func (c *checks) load(ctx context.Context, s *pool.Entry, who pool.Caller, path string) {
 	var node client.Node
 	c.persist(ctx, s, func(ctx context.Context) (err error) {
-		if node, err = s.client.Get(ctx, path); errors.Is(err, client.ErrNoAuth) {
+		if node, err = s.Client.Get(ctx, path); errors.Is(err, client.ErrNoAuth) {
 			err = c.asGateway(ctx, func(cl *client.Client) (err error) {
 				node, err = cl.Get(ctx, path)
 				return err
@@ -250,7 +251,7 @@ func (c *checks) load(ctx context.Context, s *shared, who caller, path string) {
 		return
 	}
 	if plan, err := spec.Plan(); err == nil {
-		c.start(sessionPath{who.session.Session(), path}, s, who, &plan)
+		c.start(sessionPath{who.Session.Session(), path}, s, who, &plan)
 	}
 }
 
@@ -261,7 +262,7 @@ func (c *checks) run(ctx context.Context, k *runningCheck) {
 	timer := time.NewTimer(k.firstDelay())
 	defer timer.Stop()
 	for {
-		state, changed := k.shared.client.State()
+		state, changed := k.shared.Client.State()
 		if state.Final() && !k.loggedOut() {
 			return
 		} else if state.Final() {
@@ -304,7 +305,7 @@ func (k *runningCheck) firstDelay() time.Duration {
 
 // loggedOut reports whether the credentials that attached the session are no longer valid.
 func (k *runningCheck) loggedOut() bool {
-	return errors.Is(k.shared.client.Err(), client.ErrAuthFailed)
+	return errors.Is(k.shared.Client.Err(), client.ErrAuthFailed)
 }
 
 // assess probes an instance and returns its health. For a TTL check it is called only when the TTL
@@ -355,11 +356,11 @@ func (c *checks) write(ctx context.Context, k *runningCheck, health assessment) 
 
 func (c *checks) writeAsUser(ctx context.Context, k *runningCheck, health assessment) error {
 	if k.loggedOut() {
-		return k.shared.client.Err()
+		return k.shared.Client.Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkRetry)
 	defer cancel()
-	writer, release, err := c.clients.acquire(ctx, k.who)
+	writer, release, err := c.clients.Acquire(ctx, k.who)
 	if errors.Is(err, client.ErrTooMany) {
 		// A session limit prevents opening a pooled client. Write through the instance's own
 		// session instead: that renews the session, but is better than leaving its health out of
@@ -370,16 +371,16 @@ func (c *checks) writeAsUser(ctx context.Context, k *runningCheck, health assess
 		return err
 	}
 	defer release()
-	return k.setHealth(ctx, writer.client, health, writer.client.Multi)
+	return k.setHealth(ctx, writer.Client, health, writer.Client.Multi)
 }
 
 func (c *checks) asGateway(ctx context.Context, f func(*client.Client) error) error {
-	s, release, err := c.clients.share(ctx, theGateway)
+	s, release, err := c.clients.Share(ctx, pool.Gateway)
 	if err != nil {
 		return err
 	}
 	defer release()
-	return f(s.client)
+	return f(s.Client)
 }
 
 // checkSession looks up the instance's session and passes it to ours, which reports whether this

@@ -25,7 +25,7 @@ func getCluster(r *request) error {
 	if err != nil {
 		return err
 	}
-	cluster, err := client.Health(r.ctx, r.gateway.clients.configOf(caller))
+	cluster, err := client.Health(r.ctx, r.gateway.clients.ConfigOf(caller))
 	if err != nil {
 		return err
 	}

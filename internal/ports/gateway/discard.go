@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 )
 
 // A session may always give up its own contenders, so the gateway removes them with its own
@@ -18,7 +19,7 @@ import (
 func (r *request) asGateway(f func(context.Context, *client.Client) error) error {
 	ctx, cancel := r.cleanupContext()
 	defer cancel()
-	s, release, err := r.gateway.clients.share(ctx, theGateway)
+	s, release, err := r.gateway.clients.Share(ctx, pool.Gateway)
 	if err != nil {
 		return err
 	}
@@ -36,7 +37,7 @@ func (r *request) asGateway(f func(context.Context, *client.Client) error) error
 // reports whether there were any.
 func (r *request) discard(path string, z client.Zxid) (found bool, err error) {
 	err = r.asGateway(func(ctx context.Context, c *client.Client) error {
-		owned, err := c.EphemeralsOf(ctx, r.caller.session.Session(), path)
+		owned, err := c.EphemeralsOf(ctx, r.caller.Session.Session(), path)
 		if err != nil {
 			return err
 		}
@@ -74,7 +75,7 @@ func (r *request) failAfterCreate(path string, z client.Zxid, cause error) error
 // releaseDenied releases the nodes that transaction z created below path, if err denied that to the
 // session that owns them. It returns gone if the session has no such node, and otherwise err.
 func (r *request) releaseDenied(err error, path string, z client.Zxid, gone error) error {
-	if err == nil || z == 0 || r.caller.session.IsZero() || r.problem(err).Status != http.StatusForbidden {
+	if err == nil || z == 0 || r.caller.Session.IsZero() || r.problem(err).Status != http.StatusForbidden {
 		return err
 	}
 	found, err := r.discard(path, z)

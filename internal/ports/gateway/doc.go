@@ -10,10 +10,8 @@
 // finds when locks changed hands, and opens a connection that has every permission. Through
 // patience.Revoker, it stops the server from submitting a write whose HTTP request was abandoned.
 //
-// A caller is a login (by password, token or certificate) or an anonymous user, at one address. A
-// caller's requests share a pooled client, which is opened on demand and closed after two idle
-// minutes. Requests with a body over 4 KiB share a second client, because a large write delays the
-// later requests of its session.
+// The requests of one caller share a client from package pool. Those with a body over 4 KiB share a
+// second one.
 //
 // Event streams that follow the same thing share a [feed], which reads and encodes it once. Large
 // bodies and responses, streams and feeds are charged to the server's memory budget (package budget)

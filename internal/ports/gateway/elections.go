@@ -177,7 +177,7 @@ func postElection(r *request) error {
 	if err != nil {
 		return err
 	}
-	session := r.caller.session.Session().String()
+	session := r.caller.Session.Session().String()
 	if r.query.Has(ticketParam.name) {
 		return r.contend(path, recipes.PurposeElection, func(library recipes.Library, commit recipes.CommitFunc) (recipes.Ticket, error) {
 			return recipes.NewElection(r.client, path).CompatibleWith(library).Join(r.ctx, r.body.data, commit)

@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/frontend/deadlock"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/service/inprocess"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -37,7 +38,7 @@ type explanationsJSON struct {
 }
 
 // explanationBytes estimates the maximum size of the explain response for path.
-func explanationBytes(p peer, path string) int {
+func explanationBytes(p inprocess.Peer, path string) int {
 	// The contenders for an etcd lock are siblings of path rather than its children, so measure the
 	// parent.
 	if keyspace.IsLock(path) {
@@ -63,7 +64,7 @@ func getExplanation(r *request) error {
 	if err != nil {
 		return err
 	}
-	if err := r.expect(explanationBytes(r.shared.peer(), r.absolute(r.node()))); err != nil {
+	if err := r.expect(explanationBytes(r.shared.Peer(), r.absolute(r.node()))); err != nil {
 		return err
 	}
 	var found []recipes.Explanation

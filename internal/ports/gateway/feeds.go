@@ -3,11 +3,11 @@ package gateway
 import (
 	"context"
 	"errors"
-	"net"
 	"slices"
 	"sync"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 )
 
@@ -38,7 +38,7 @@ type feeds struct {
 }
 
 type topicKey struct {
-	reader     *shared
+	reader     *pool.Entry
 	path, kind string
 }
 
@@ -85,7 +85,7 @@ type seat struct {
 // authorized returns [client.ErrNoAuth] if the feed reads through a delegate and the follower is
 // not granted access to the feed's whole path. After that error, the stream must leave the feed.
 func (s *seat) authorized() error {
-	if s.delegated && !s.r.shared.peer().Granted(s.path) {
+	if s.delegated && !s.r.shared.Peer().Granted(s.path) {
 		return client.ErrNoAuth
 	}
 	return nil
@@ -98,23 +98,21 @@ func (s *seat) oldest() source {
 	return s.topic.feeds[0].source
 }
 
-// nowhere is the address of the anonymous reader.
-var nowhere = &net.UnixAddr{Name: "this server", Net: "unix"}
-
 // subscribe serves r's event stream from a feed. It prefers a feed with a shared reader, and falls
 // back on the request's own client. See [feed].
 func subscribe[S source](r *request, sub subscription[S]) error {
-	end, path := r.shared.peer(), r.absolute(sub.path)
-	var who caller
+	end, path := r.shared.Peer(), r.absolute(sub.path)
+	delegated := sub.filters || end.Granted(path)
+	var who pool.Caller
 	switch {
-	case sub.filters || end.Granted(path):
-		who = caller{gateway: true, delegator: end, namespace: end.Namespace()}
-	case r.caller.user == "" && r.caller.certificate == nil:
-		who = caller{from: nowhere}
+	case delegated:
+		who = pool.Delegate(end)
+	case r.caller.User == "" && r.caller.Certificate == nil:
+		who = pool.AnonymousReader
 	}
-	if who.isReader() {
-		if reader, release, err := r.gateway.clients.share(r.ctx, who); err == nil {
-			err = sub.run(&seat{r: r, path: path, borrowed: true, delegated: who.gateway}, reader)
+	if who.IsReader() {
+		if reader, release, err := r.gateway.clients.Share(r.ctx, who); err == nil {
+			err = sub.run(&seat{r: r, path: path, borrowed: true, delegated: delegated}, reader)
 			release()
 			if !errors.Is(err, client.ErrNoAuth) {
 				return err
@@ -126,14 +124,14 @@ func subscribe[S source](r *request, sub subscription[S]) error {
 
 // run serves a stream from a feed that reads through reader, joining an existing feed if possible
 // and opening one otherwise.
-func (sub subscription[S]) run(s *seat, reader *shared) error {
+func (sub subscription[S]) run(s *seat, reader *pool.Entry) error {
 	all := &s.r.gateway.feeds
 	key := topicKey{reader, s.path, string(s.r.scope) + " " + sub.kind}
 	s.topic = all.enter(key)
 	defer all.exit(key)
 	join := func(from source) bool { return sub.join(from.(S)) }
 	open := func() (*feed, error) {
-		holder := s.r.shared.peer().NewHolder(nil)
+		holder := s.r.shared.Peer().NewHolder(nil)
 		from, err := sub.open(s.r.rooted(reader), holder)
 		s.r.endExpecting()
 		if err != nil {

@@ -26,7 +26,7 @@ const (
 // its quorum, the login is revoked or one of paths becomes unreadable. If the stream stayed open,
 // the client would wrongly assume that nothing is changing.
 func (r *request) follow(paths []string, serve func() error) error {
-	if r.caller.stale {
+	if r.caller.Stale {
 		return problem.BadRequest("an event stream cannot use level=stale")
 	}
 	r.body.release()
@@ -35,13 +35,13 @@ func (r *request) follow(paths []string, serve func() error) error {
 		return err
 	}
 	defer done()
-	if r.shared.lasting {
+	if r.shared.Lasting {
 		// Switch from the client of the request's session to the caller's pooled client, so that
 		// the stream continues if the session moves to another server.
 		if err := r.client.Ping(r.ctx); err != nil {
 			return err
 		}
-		pooled, release, err := r.gateway.clients.share(r.ctx, r.caller.withoutSession())
+		pooled, release, err := r.gateway.clients.Share(r.ctx, r.caller.WithoutSession())
 		if err != nil {
 			return err
 		}
@@ -184,7 +184,7 @@ func (r *request) probe(ctx context.Context, paths []string) error {
 			}
 		}
 		// Retry after a session expiry: a pooled client opens a new session and keeps its watches.
-		if !errors.Is(err, client.ErrSessionExpired) || r.shared.ended() || ctx.Err() != nil {
+		if !errors.Is(err, client.ErrSessionExpired) || r.shared.Ended() || ctx.Err() != nil {
 			return err
 		}
 	}

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"net"
 	"net/http"
@@ -12,20 +11,16 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/network/clientcerts"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/internal/service/inprocess"
 )
 
 // Server is the in-process server that a gateway uses.
-// [github.com/coxswain-io/coxswain/server.Server] implements it and documents its methods. Its
-// connections implement [inprocess.Peer].
+// [github.com/coxswain-io/coxswain/server.Server] implements it and documents its methods.
 type Server interface {
-	Connect(from net.Addr, certificate *x509.Certificate) (net.Conn, error)
-	ConnectPooled(from net.Addr, certificate *x509.Certificate) (net.Conn, error)
-	ConnectAdministrator() (net.Conn, error)
-	CheckLogin(from net.Addr, certificate *x509.Certificate, user, secret string) error
-	CheckStaleLogin(from net.Addr, certificate *x509.Certificate, user, secret string) error
+	pool.Server
 	ClientCertificates() *clientcerts.Tracker
 	MemoryBudget() *budget.Pool
 	OrphanedInstances() []inprocess.Orphan
@@ -34,7 +29,8 @@ type Server interface {
 
 // Gateway is an [http.Handler] that serves a cluster's data.
 type Gateway struct {
-	clients     clients
+	server      Server
+	clients     *pool.Pool
 	checks      checks
 	slots       slots
 	feeds       feeds
@@ -52,13 +48,13 @@ type Gateway struct {
 func New(s Server, prober *healthcheck.Prober) *Gateway { return newGateway(s, prober, streamsDefault) }
 
 func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
-	g := &Gateway{limits: newLimits(s, streams), mux: http.NewServeMux(), origins: http.NewCrossOriginProtection()}
+	g := &Gateway{server: s, limits: newLimits(s, streams), mux: http.NewServeMux(), origins: http.NewCrossOriginProtection()}
 	g.closing, g.close = context.WithCancel(context.Background())
 	g.slots.active = map[sessionPath]*slot{}
 	g.feeds.topics = map[topicKey]*topic{}
-	g.clients.init(s, g.closing)
-	g.checks.init(g.closing, &g.clients, prober)
-	g.clients.resume = g.checks.resume
+	g.clients = pool.New(g.closing, s)
+	g.checks.init(g.closing, g.clients, prober)
+	g.clients.Attached, g.clients.Observe = g.checks.resume, observe
 	all := routes()
 	// Building the OpenAPI document allocates about 4 MB, and most servers are never asked for it.
 	// Build it at most once, because public routes are not charged to the memory budget.
@@ -73,8 +69,8 @@ func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
 	return g
 }
 
-// pool returns the memory budget for requests that have no client yet.
-func (g *Gateway) pool() *budget.Pool { return g.clients.server.MemoryBudget() }
+// budget returns the memory budget for requests that have no client yet.
+func (g *Gateway) budget() *budget.Pool { return g.server.MemoryBudget() }
 
 // endStreams cancels all event streams and waits, which would otherwise block a shutdown.
 func (g *Gateway) endStreams() { g.close() }
@@ -83,7 +79,11 @@ func (g *Gateway) endStreams() { g.close() }
 // HTTP clients survive and can be used through another server.
 func (g *Gateway) Close(ctx context.Context) {
 	g.endStreams()
-	g.clients.close(ctx)
+	// Limit the time spent closing the clients. Their pooled sessions own no ephemeral nodes, so it
+	// is harmless to let those sessions expire instead.
+	ctx, cancel := context.WithTimeout(ctx, shutdownGrace)
+	defer cancel()
+	g.clients.Close(ctx)
 }
 
 // ServeHTTP implements [http.Handler].
@@ -154,9 +154,6 @@ func (g *Gateway) unknownPath(r *http.Request) *problem.Problem {
 const (
 	answerMax = 10 * time.Second // for a response from the cluster
 	bodyMax   = 30 * time.Second // for reading a request body
-	openMax   = 5 * time.Second  // for opening a caller's client
-	idleMax   = 2 * time.Minute  // idle time before a caller's client is closed
-	yieldMax  = time.Second      // longest pause before taking a session back from another server
 
 	shutdownGrace = 2 * time.Second // for cleaning up during shutdown
 )
@@ -183,7 +180,7 @@ func (g *Gateway) answer(w http.ResponseWriter, hr *http.Request, to route) {
 			return
 		}
 		if r.shared != nil {
-			g.clients.interrupted(r.shared)
+			g.clients.Interrupted(r.shared)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func (r *request) grantTimes(found []recipes.Explanation) map[string]grantedJSON
 		return times
 	}
 	seen := map[string]client.Zxid{} // each holder's latest handover
-	since, sinceMS := r.shared.peer().Departures(oldest-1, func(d inprocess.Departure) {
+	since, sinceMS := r.shared.Peer().Departures(oldest-1, func(d inprocess.Departure) {
 		for n := range lengths {
 			if n > len(d.Path) {
 				continue

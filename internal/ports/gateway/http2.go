@@ -113,7 +113,7 @@ func (l *Listener) admitBody(g *Gateway, r *http.Request) (ok bool, release func
 	if bytes <= smallBodyBytes {
 		return true, func() {}
 	}
-	holder := g.pool().NewHolder("", nil) // the namespace is unknown until the caller is authenticated
+	holder := g.budget().NewHolder("", nil) // the namespace is unknown until the caller is authenticated
 	release = holder.Close
 	if holder.Charge(streamBytes+bufferCopies*bytes, budget.Burst) != nil {
 		holder.Close()

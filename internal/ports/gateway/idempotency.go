@@ -103,7 +103,7 @@ func (r *request) fingerprint() []byte {
 	}
 	h := sha256.New()
 	fmt.Fprintf(h, "%s %q %q %v %v %v %q\n", r.Method, r.URL.Path, query.Encode(),
-		r.caller.session.Session(), r.hold, r.match, r.Header.Get(ifNoneMatch))
+		r.caller.Session.Session(), r.hold, r.match, r.Header.Get(ifNoneMatch))
 	h.Write(r.body.data)
 	return h.Sum(nil)
 }
@@ -125,7 +125,7 @@ func (r *request) seal(key string, fingerprint []byte, result error) (earlier cl
 	// not confined to the request's namespace, because the transaction's condition needs no
 	// permission on a top-level path, but would need one inside a namespace.
 	noop := client.If(client.AbsentOp(fmt.Sprintf("/%x", fingerprint)))
-	switch _, err := r.shared.client.Txn(client.WithIdempotencyKey(r.ctx, key), noop); {
+	switch _, err := r.shared.Client.Txn(client.WithIdempotencyKey(r.ctx, key), noop); {
 	case errors.Is(err, client.ErrKeyReused):
 		return r.client.Once(r.ctx, key, fingerprint, func(context.Context) error { return err })
 	case err != nil:

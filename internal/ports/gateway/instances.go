@@ -51,7 +51,7 @@ func registry(c *client.Client) *recipes.Registry { return recipes.NewRegistry(c
 // instance returns the record of the instance named in the URL, and the key that identifies its
 // health check in [checks].
 func (r *request) instance() (recipes.InstanceRecord, sessionPath, error) {
-	session := r.caller.session.Session()
+	session := r.caller.Session.Session()
 	switch persistent, err := r.flag(persistentParam.name); {
 	case err != nil:
 		return recipes.InstanceRecord{}, sessionPath{}, err
@@ -69,8 +69,8 @@ func (r *request) instance() (recipes.InstanceRecord, sessionPath, error) {
 
 func (r *request) replyRegistered(status int, health recipes.Health) error {
 	registered := registeredJSON{Service: r.PathValue("name"), ID: r.PathValue("id"), Health: health}
-	if !r.caller.session.IsZero() {
-		registered.Session = r.caller.session.Session().String()
+	if !r.caller.Session.IsZero() {
+		registered.Session = r.caller.Session.Session().String()
 	}
 	return r.reply(status, registered)
 }
@@ -97,7 +97,7 @@ func (r *request) instanceSpec() (spec recipes.InstanceSpec, plan *healthcheck.P
 	if spec.Replace, err = r.flag("replace"); err != nil || body.Check == nil {
 		return spec, nil, err
 	}
-	if r.caller.session.IsZero() {
+	if r.caller.Session.IsZero() {
 		return spec, nil, problem.BadRequest("health checks need a session; report a persistent instance's health with PUT …/health")
 	}
 	accepted, err := r.gateway.checks.accept(body.Check)
@@ -136,8 +136,8 @@ func putInstance(r *request) error {
 	case err != nil:
 		// If the outcome is unknown, the instance may have been registered despite the error. Read
 		// its record in the background, and start its health check if it exists.
-		if outcome(err) != "" && r.shared.lasting {
-			r.gateway.clients.attend(r.shared, func() { checks.load(checks.closing, r.shared, r.caller, key.path) })
+		if outcome(err) != "" && r.shared.Lasting {
+			r.gateway.clients.Attend(r.shared, func() { checks.load(checks.closing, r.shared, r.caller, key.path) })
 		}
 		return err
 	case replayed:

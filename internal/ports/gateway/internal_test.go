@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
+	"github.com/coxswain-io/coxswain/internal/service/inprocess"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 )
 
@@ -30,7 +32,7 @@ func (l *Listener) LimitMultiplexed(requests int) {
 func TestPersistRetriesOnlyTransientErrors(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		results := []error{context.DeadlineExceeded, client.ErrNoAuth, nil}
-		new(checks).persist(t.Context(), &shared{}, func(context.Context) (err error) {
+		new(checks).persist(t.Context(), &pool.Entry{}, func(context.Context) (err error) {
 			err, results = results[0], results[1:]
 			return err
 		})
@@ -125,7 +127,7 @@ func TestNamespaceLeavesStreamsForOthers(t *testing.T) {
 	}
 }
 
-type millionNodePeer struct{ peer }
+type millionNodePeer struct{ inprocess.Peer }
 
 func (millionNodePeer) SubtreeBytes(string) (nodes, bytes int) { return 1_000_000, 100_000_000 }
 

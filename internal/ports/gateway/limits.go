@@ -96,7 +96,7 @@ func (l *limits) rejectIfFull(err error) error {
 
 // admitStream reserves a slot and memory for an event stream or a lock wait.
 func (r *request) admitStream() (release func(), err error) {
-	l, namespace := r.gateway.limits, r.shared.peer().Namespace()
+	l, namespace := r.gateway.limits, r.shared.Peer().Namespace()
 	if err := r.keep(streamBytes); err != nil {
 		return nil, err
 	}

@@ -36,7 +36,7 @@ const (
 func (r *request) memory() *budget.Holder {
 	if r.holder == nil {
 		w := &meteredWriter{ResponseWriter: r.w}
-		w.holder = r.shared.peer().NewHolder(func() {
+		w.holder = r.shared.Peer().NewHolder(func() {
 			r.gateway.limits.rejected[limitBodies].Add(1)
 			w.interrupt(r.Request)
 		})
@@ -54,7 +54,7 @@ func (r *request) keep(bytes int) error {
 // priority returns the budget priority for memory that r holds until it ends. It is capped at
 // [budget.Resume], so that a session renewal that waits for a long time cannot occupy the memory
 // reserved for [budget.Repair] requests.
-func (r *request) priority() budget.Priority { return min(r.caller.priority, budget.Resume) }
+func (r *request) priority() budget.Priority { return min(r.caller.Priority, budget.Resume) }
 
 // priorityOf returns the budget priority of a request and of any connection opened for it.
 func priorityOf(r *http.Request) budget.Priority {
@@ -100,7 +100,7 @@ func (r *request) endExpecting() {
 // expectValue reserves memory for a response that contains the value of the node at path. See
 // [request.expect].
 func (r *request) expectValue(path string) error {
-	return r.expect(r.shared.peer().ValueBytes(r.absolute(path)))
+	return r.expect(r.shared.Peer().ValueBytes(r.absolute(path)))
 }
 
 // expectSubtree reserves memory for a response that contains the node at path and its descendants,
@@ -110,7 +110,7 @@ func (r *request) expectSubtree(path string) error { return r.expect(r.subtreeBy
 // expectPage reserves memory for a response that lists one page of the descendants of path. See
 // [request.expect].
 func (r *request) expectPage(path string, limit int, withData bool) error {
-	nodes, bytes := r.shared.peer().SubtreeBytes(r.absolute(path))
+	nodes, bytes := r.shared.Peer().SubtreeBytes(r.absolute(path))
 	if limit > 0 {
 		nodes = min(nodes, limit)
 	}
@@ -122,7 +122,7 @@ func (r *request) expectPage(path string, limit int, withData bool) error {
 }
 
 func (r *request) subtreeBytes(path string) int {
-	nodes, bytes := r.shared.peer().SubtreeBytes(r.absolute(path))
+	nodes, bytes := r.shared.Peer().SubtreeBytes(r.absolute(path))
 	return nodes*entryBytes + bytes
 }
 

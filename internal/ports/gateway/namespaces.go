@@ -9,6 +9,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
@@ -44,7 +45,7 @@ func (r *request) enterNamespace() error {
 // mayOmitNamespace reports whether the caller is logged in and may have forgotten to select a
 // namespace.
 func (r *request) mayOmitNamespace() bool {
-	return r.client != nil && r.scope == "" && (r.caller.user != "" || r.caller.certificate != nil)
+	return r.client != nil && r.scope == "" && (r.caller.User != "" || r.caller.Certificate != nil)
 }
 
 // hintNamespace adds a suggestion to use ?namespace= to err, if the user is confined to namespaces
@@ -68,15 +69,15 @@ func (r *request) hintNamespace(err error) error {
 }
 
 // rooted returns s's client, chrooted to the request's namespace.
-func (r *request) rooted(s *shared) *client.Client {
-	view, _ := s.client.Chroot(cmp.Or(r.scope.Root(), "/")) // enterNamespace has validated the path
+func (r *request) rooted(s *pool.Entry) *client.Client {
+	view, _ := s.Client.Chroot(cmp.Or(r.scope.Root(), "/")) // enterNamespace has validated the path
 	return view
 }
 
 // inSession returns the key that identifies path, as used by the request's session, across all
 // namespaces.
 func (r *request) inSession(path string) sessionPath {
-	return sessionPath{r.caller.session.Session(), r.scope.Root() + path}
+	return sessionPath{r.caller.Session.Session(), r.scope.Root() + path}
 }
 
 // absolute converts a path in the request's namespace to its full path in the cluster's tree.

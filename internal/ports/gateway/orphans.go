@@ -51,8 +51,8 @@ func (g *Gateway) adoptOrphans(s Server) {
 
 func (g *Gateway) adopt(o inprocess.Orphan) (stop context.CancelFunc) {
 	ctx, stop := context.WithCancel(g.closing)
-	g.clients.work.Go(func() {
-		holder := g.pool().NewHolder("", nil)
+	g.clients.Go(func() {
+		holder := g.budget().NewHolder("", nil)
 		defer holder.Close()
 		// Charge the check's memory at priority Always, which cannot fail. The memory limit was
 		// already checked when the instance registered.

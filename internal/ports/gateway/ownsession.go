@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -116,15 +117,15 @@ func postSession(r *request) error {
 	if err != nil {
 		return err
 	}
-	if !r.caller.session.IsZero() {
+	if !r.caller.Session.IsZero() {
 		return problem.BadRequest("the request already has a session; omit the header %s", sessionHeader)
 	}
-	config := r.gateway.clients.configOf(r.caller)
+	config := r.gateway.clients.ConfigOf(r.caller)
 	config.SessionTimeout, config.Renew = ttl, false
 	if name := r.query.Get("name"); name != "" {
 		config.Name = name
 	}
-	c, err := dial(r.ctx, config)
+	c, err := pool.Dial(r.ctx, config)
 	if err != nil {
 		return err
 	}
@@ -186,18 +187,18 @@ func deleteOwnSession(r *request) error {
 // session describes the request's session.
 func (r *request) session() ownSessionJSON {
 	info := r.client.Session()
-	return ownSessionJSON{ID: r.caller.session.Session().String(), TTLMS: info.Timeout.Milliseconds()}
+	return ownSessionJSON{ID: r.caller.Session.Session().String(), TTLMS: info.Timeout.Milliseconds()}
 }
 
 // renewSession renews the session, reattaching it if it has moved since the request arrived.
 func (r *request) renewSession(ctx context.Context) error {
-	s, release, err := r.gateway.clients.share(ctx, r.caller)
+	s, release, err := r.gateway.clients.Share(ctx, r.caller)
 	if err != nil {
 		return err
 	}
 	defer release()
-	if err := s.client.Ping(ctx); err != nil {
-		return errors.Join(err, s.client.Err())
+	if err := s.Client.Ping(ctx); err != nil {
+		return errors.Join(err, s.Client.Err())
 	}
 	return nil
 }

@@ -54,7 +54,7 @@ var recipeProblems = map[error]problem.Problem{
 // problem returns the response for an error.
 func (r *request) problem(err error) *problem.Problem {
 	p := r.classify(err)
-	if p.Code == wire.CodeSessionExpired.Name() && r.caller.session.IsZero() {
+	if p.Code == wire.CodeSessionExpired.Name() && r.caller.Session.IsZero() {
 		p = lostContact()
 	}
 	p.Outcome = cmp.Or(p.Outcome, outcome(err))

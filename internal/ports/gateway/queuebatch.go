@@ -173,7 +173,7 @@ func (b *batch) reserveMemory() (atOnce int, _ error) {
 	total, largest := 0, 1
 	for _, f := range b.finishes {
 		if f.action == actionRetry || f.action == actionRefund {
-			bytes := b.shared.peer().ValueBytes(b.absolute(nodepath.Parent(f.hold.path)))
+			bytes := b.shared.Peer().ValueBytes(b.absolute(nodepath.Parent(f.hold.path)))
 			total, largest = total+bytes, max(largest, bytes)
 		}
 	}
@@ -192,7 +192,7 @@ func (b *batch) exchange(w *wait, commit recipes.CommitFunc) ([]recipes.Item, *p
 			e.Ack = append(e.Ack, recipes.Item{Claim: f.hold.path, Fence: f.hold.fence})
 		}
 	}
-	ctx := queueitem.WithLook(w.ctx, b.shared.looks.Of(b.absolute(b.path)))
+	ctx := queueitem.WithLook(w.ctx, b.shared.Looks.Of(b.absolute(b.path)))
 	taken, ackErrs, err := recipes.NewQueue(w.client, b.path).ExchangeFor(ctx, e, commit)
 	if err = w.interrupted(err, nil); errors.Is(err, recipes.ErrLost) { // its place among the consumers
 		err = nil

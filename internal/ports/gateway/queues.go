@@ -302,7 +302,7 @@ func (r *request) failuresOf(paths []string) map[int][]queueitem.Failure {
 		return nil
 	}
 	var options []client.ReadOption
-	if !r.caller.stale {
+	if !r.caller.Stale {
 		options = append(options, client.AtLevel(client.Session))
 	}
 	results, _, _ := r.client.MultiRead(r.ctx, reads, options...)

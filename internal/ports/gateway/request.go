@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 )
@@ -34,9 +35,9 @@ type request struct {
 
 	lifetime context.Context // canceled when the client disconnects or the gateway closes
 	ctx      context.Context // for calls to the cluster; expires at the deadline, except in a stream
-	caller   caller          // zero if the route is public
+	caller   pool.Caller     // zero if the route is public
 	client   *client.Client  // the caller's or session's client; nil on a public route
-	shared   *shared         // the pool entry that owns client
+	shared   *pool.Entry     // the pool entry that owns client
 	zxid     client.Zxid     // the response's zxid; set through client.WithZxid(&r.zxid)
 	upToDate time.Time       // a stale read reflects all changes up to this time; zero if unknown
 	creates  string          // path of the node that the request creates
@@ -120,17 +121,17 @@ func (r *request) acquireClient() (release func(), err error) {
 	if r.caller, err = callerOf(r.Request); err != nil {
 		return nil, err
 	}
-	if r.route.session && r.caller.session.IsZero() {
+	if r.route.session && r.caller.Session.IsZero() {
 		return nil, needsSession()
 	}
-	r.caller.stale = r.query.Get("level") == "stale"
-	if r.caller.stale && !r.caller.session.IsZero() {
+	r.caller.Stale = r.query.Get("level") == "stale"
+	if r.caller.Stale && !r.caller.Session.IsZero() {
 		return nil, problem.BadRequest("level=stale cannot use a session; omit the header %s", sessionHeader)
 	}
-	if r.shared, release, err = r.gateway.clients.acquire(r.ctx, r.caller); err != nil {
+	if r.shared, release, err = r.gateway.clients.Acquire(r.ctx, r.caller); err != nil {
 		return nil, err
 	}
-	r.client = r.shared.client
+	r.client = r.shared.Client
 	return release, nil
 }
 
@@ -234,7 +235,7 @@ func (r *request) freshness() ([]client.ReadOption, error) {
 	if given {
 		options = append(options, client.AtLeast(client.Zxid(least)))
 	}
-	if err == nil && r.shared.lasting && (given || r.query.Get("level") == "session") {
+	if err == nil && r.shared.Lasting && (given || r.query.Get("level") == "session") {
 		// Ping the session before reading locally, to check that it is still attached here. It may
 		// have moved to another server and written there without this server knowing yet.
 		err = r.client.Ping(r.ctx)

@@ -51,7 +51,7 @@ func (r *request) send(status int, contentType string, data []byte) error {
 // the server's own copy, so that slow clients do not each keep a copy in memory.
 func (r *request) sendValue(path string, value []byte) error {
 	if len(value) > blockedResponseBytes {
-		if current := r.shared.peer().BorrowValue(r.memory(), r.absolute(path), value); current != nil {
+		if current := r.shared.Peer().BorrowValue(r.memory(), r.absolute(path), value); current != nil {
 			return r.sendCharged(http.StatusOK, contentType(current), current, blockedResponseBytes)
 		}
 	}

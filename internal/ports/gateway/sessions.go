@@ -52,7 +52,7 @@ func getSessions(r *request) error {
 	if err != nil {
 		return err
 	}
-	user := r.caller.user
+	user := r.caller.User
 	// The caller may have logged in with a certificate, so ask the server for the user's name.
 	if r.scope != "" && user == "" {
 		who, err := r.client.WhoAmI(r.ctx)
@@ -113,7 +113,7 @@ func getSession(r *request) error {
 			return err
 		}
 		paths = append([]string{}, paths[:min(len(paths), ephemeralsMax)]...)
-		return r.reply(http.StatusOK, sessionDetailJSON{nodejson.NewSession(s), paths, r.gateway.clients.writesIn(r.caller, id)})
+		return r.reply(http.StatusOK, sessionDetailJSON{nodejson.NewSession(s), paths, r.gateway.clients.WritesIn(r.caller, id)})
 	}
 	return problem.Of(wire.CodeNoSession, "there is no session "+id.String()+" that you may see")
 }

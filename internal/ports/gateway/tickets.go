@@ -198,8 +198,8 @@ func (r *request) beginWait() (*wait, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.caller.priority = max(r.caller.priority, budget.Contend)
-	pooled, release, err := r.gateway.clients.share(r.ctx, r.caller.withoutSession())
+	r.caller.Priority = max(r.caller.Priority, budget.Contend)
+	pooled, release, err := r.gateway.clients.Share(r.ctx, r.caller.WithoutSession())
 	if err != nil {
 		return nil, err
 	}

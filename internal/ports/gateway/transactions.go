@@ -199,7 +199,7 @@ func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 			starts[i] = append(starts[i], len(parts[i]))
 			parts[i] = append(parts[i], ops...)
 			if get := part[at].Get; get != nil {
-				read += r.shared.peer().ValueBytes(r.absolute(get.Path))
+				read += r.shared.Peer().ValueBytes(r.absolute(get.Path))
 			}
 		}
 	}

@@ -112,7 +112,7 @@ func visibleChanges(seat *seat, e *entry) (visible []bool, known bool, _ error) 
 		return nil, true, nil
 	}
 	r := seat.r
-	visible, known = r.shared.peer().Visible(e.zxid, e.events)
+	visible, known = r.shared.Peer().Visible(e.zxid, e.events)
 	if !known {
 		// The server could not decide, perhaps because the follower's client is reconnecting or has
 		// lost its login. Make a read through that client, which waits for the reconnection or
@@ -120,7 +120,7 @@ func visibleChanges(seat *seat, e *entry) (visible []bool, known bool, _ error) 
 		if err := r.probe(r.ctx, []string{r.node()}); err != nil {
 			return nil, false, err
 		}
-		visible, known = r.shared.peer().Visible(e.zxid, e.events)
+		visible, known = r.shared.Peer().Visible(e.zxid, e.events)
 	}
 	return visible, known, nil
 }

@@ -79,7 +79,7 @@ func (r *request) kindOptions(c *createJSON) (options []client.CreateOption, err
 	switch c.Kind {
 	case "", "persistent":
 	case "ephemeral":
-		if r.caller.session.IsZero() {
+		if r.caller.Session.IsZero() {
 			return nil, problem.BadRequest("an ephemeral node needs a session; open one with POST /v1/sessions and pass it in the header %s", sessionHeader)
 		}
 		options = append(options, client.Ephemeral())

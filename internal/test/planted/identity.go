@@ -13,7 +13,7 @@ var identityBugs = []Bug{
 	{
 		Name:   "stream-ignores-namespace",
 		Breaks: "?namespace= confines a request: an event stream in a session follows the cluster's root",
-		Edits:  []overlay.Replacement{edit("internal/ports/gateway/follow.go", "pooled, r.rooted(pooled)", "pooled, pooled.client")},
+		Edits:  []overlay.Replacement{edit("internal/ports/gateway/follow.go", "pooled, r.rooted(pooled)", "pooled, pooled.Client")},
 		Suite:  Suite{Package: "./internal/ports/gateway", Run: "^TestEveryRouteHonoursOrRejectsNamespace$", Words: `escaped the namespace`},
 	},
 	{

@@ -45,7 +45,7 @@ var protocolBugs = []Bug{
 		Name:   "stream-renews-session",
 		Breaks: "a frozen HTTP client loses its lock: its open stream renews the session",
 		Edits: []overlay.Replacement{edit("internal/ports/gateway/follow.go", "err := r.probe(limited, paths)",
-			"if !r.caller.session.IsZero() {\n_ = r.renewSession(limited)\n}\nerr := r.probe(limited, paths)")},
+			"if !r.caller.Session.IsZero() {\n_ = r.renewSession(limited)\n}\nerr := r.probe(limited, paths)")},
 		Suite: contract("TestFrozenClient", `lock of a frozen client`),
 	},
 	{

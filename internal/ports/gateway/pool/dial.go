@@ -1,4 +1,4 @@
-package gateway
+package pool
 
 import (
 	"context"
@@ -11,10 +11,10 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// dial is like [client.Dial], but fails at a session or connection limit instead of waiting,
+// Dial is like [client.Dial], but fails at a session or connection limit instead of waiting,
 // because the gateway has no other server to try. It gives up only on the second rejection, because
 // the first may just be the server asking the client to reconnect.
-func dial(ctx context.Context, config client.Config) (*client.Client, error) {
+func Dial(ctx context.Context, config client.Config) (*client.Client, error) {
 	ctx, cancel := context.WithCancelCause(clientenv.WithoutNamespace(ctx))
 	defer cancel(nil)
 	rejections := 0

@@ -1,4 +1,4 @@
-package gateway
+package pool
 
 import (
 	"context"
@@ -8,20 +8,17 @@ import (
 	"github.com/coxswain-io/coxswain/internal/service/inprocess"
 )
 
-// peer is the server's end of a client's connection.
-type peer = inprocess.Peer
-
-// peer returns the server's end of the latest connection of an open client.
-func (s *shared) peer() peer { return *s.end.Load() }
+// Peer returns the server's end of the latest connection of an open client.
+func (s *Entry) Peer() inprocess.Peer { return *s.end.Load() }
 
 // recordPeer returns config with its dialer wrapped, so that each new connection is recorded for
-// [shared.peer].
-func (c *clients) recordPeer(s *shared, config client.Config) client.Config {
+// [Entry.Peer].
+func (c *Pool) recordPeer(s *Entry, config client.Config) client.Config {
 	dial := config.DialContext
 	config.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)
 		if err == nil {
-			end := conn.(peer)
+			end := conn.(inprocess.Peer)
 			s.end.Store(&end)
 		}
 		return conn, err
@@ -30,7 +27,7 @@ func (c *clients) recordPeer(s *shared, config client.Config) client.Config {
 }
 
 // connect opens a connection to the server for a caller.
-func (c *clients) connect(who caller) (net.Conn, error) {
+func (c *Pool) connect(who Caller) (net.Conn, error) {
 	if who.delegator != nil {
 		return who.delegator.Delegate()
 	}
@@ -41,9 +38,9 @@ func (c *clients) connect(who caller) (net.Conn, error) {
 	if who.pooled {
 		connect = c.server.ConnectPooled
 	}
-	conn, err := connect(who.from, who.certificate)
+	conn, err := connect(who.From, who.Certificate)
 	if err == nil {
-		conn.(peer).SetPriority(who.priority)
+		conn.(inprocess.Peer).SetPriority(who.Priority)
 	}
 	return conn, err
 }
