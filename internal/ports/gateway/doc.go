@@ -19,16 +19,8 @@
 //
 // An HTTP user can also open a session of their own, and name it in later requests by its token.
 // The token contains no request sequence number (see client.Handover.Lasting), so any server can
-// take the session over. The gateway to which a session is attached also runs its health checks.
-//
-// Health checks fail closed: they verify the credentials that were last used with the session, and
-// mark a failing instance critical even if its user may no longer write it.
-//
-// If a session becomes detached from its server, that server's [Listener] keeps running the
-// session's checks until the client returns or the session expires (see orphans.go). If that server
-// has lost its lease, the leader runs them instead. The leader skips targets on another machine's
-// loopback interface or outside its own --check-networks, and restarts each TTL check with its full
-// TTL.
+// take the session over. The gateway to which a session is attached also runs its health checks
+// (package healthcheck).
 //
 // # Limits
 //
@@ -47,11 +39,6 @@
 // the server confirms the permissions of each stream. If a logged-in user's roles do not cover the
 // whole subtree that the cache reads, that user's streams share a cache only with streams from the
 // same login and address.
-//
-// At most 64 HTTP and TCP checks run at a time in each namespace, and another 64 outside
-// namespaces. The limit on the number of checks does not apply to a session that fails over to this
-// server. If the note that explains a failure would exceed a quota, the instance is marked critical
-// without the note.
 //
 // # Adding a resource
 //

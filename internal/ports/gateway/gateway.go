@@ -31,7 +31,7 @@ type Server interface {
 type Gateway struct {
 	server      Server
 	clients     *pool.Pool
-	checks      checks
+	checks      *healthcheck.Runner
 	slots       slots
 	feeds       feeds
 	limits      *limits
@@ -53,8 +53,8 @@ func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
 	g.slots.active = map[sessionPath]*slot{}
 	g.feeds.topics = map[topicKey]*topic{}
 	g.clients = pool.New(g.closing, s)
-	g.checks.init(g.closing, g.clients, prober)
-	g.clients.Attached, g.clients.Observe = g.checks.resume, observe
+	g.checks = healthcheck.NewRunner(g.closing, g.clients, prober)
+	g.clients.Attached, g.clients.Observe = g.checks.Resume, observe
 	all := routes()
 	// Building the OpenAPI document allocates about 4 MB, and most servers are never asked for it.
 	// Build it at most once, because public routes are not charged to the memory budget.

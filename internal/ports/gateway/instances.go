@@ -49,22 +49,22 @@ type registeredJSON struct {
 func registry(c *client.Client) *recipes.Registry { return recipes.NewRegistry(c, layout.ServicesRoot) }
 
 // instance returns the record of the instance named in the URL, and the key that identifies its
-// health check in [checks].
-func (r *request) instance() (recipes.InstanceRecord, sessionPath, error) {
+// health check.
+func (r *request) instance() (recipes.InstanceRecord, healthcheck.Key, error) {
 	session := r.caller.Session.Session()
 	switch persistent, err := r.flag(persistentParam.name); {
 	case err != nil:
-		return recipes.InstanceRecord{}, sessionPath{}, err
+		return recipes.InstanceRecord{}, healthcheck.Key{}, err
 	case persistent && session != recipes.NoSession:
-		return recipes.InstanceRecord{}, sessionPath{}, problem.BadRequest("a persistent instance has no session; omit the header %s", sessionHeader)
+		return recipes.InstanceRecord{}, healthcheck.Key{}, problem.BadRequest("a persistent instance has no session; omit the header %s", sessionHeader)
 	case !persistent && session == recipes.NoSession:
-		return recipes.InstanceRecord{}, sessionPath{}, problem.BadRequest("%v, or use ?persistent=true", needsSession())
+		return recipes.InstanceRecord{}, healthcheck.Key{}, problem.BadRequest("%v, or use ?persistent=true", needsSession())
 	}
 	record, err := registry(r.client).Record(r.PathValue("name"), r.PathValue("id"), session)
 	if err != nil {
 		err = problem.BadRequest("want /v1/services/NAME/ID, each without a slash: %v", err)
 	}
-	return record, r.inSession(record.Path()), err
+	return record, healthcheck.Key{Session: session, Path: r.absolute(record.Path())}, err
 }
 
 func (r *request) replyRegistered(status int, health recipes.Health) error {
@@ -100,7 +100,7 @@ func (r *request) instanceSpec() (spec recipes.InstanceSpec, plan *healthcheck.P
 	if r.caller.Session.IsZero() {
 		return spec, nil, problem.BadRequest("health checks need a session; report a persistent instance's health with PUT …/health")
 	}
-	accepted, err := r.gateway.checks.accept(body.Check)
+	accepted, err := r.gateway.checks.Accept(body.Check)
 	if err != nil {
 		return spec, nil, err
 	}
@@ -118,10 +118,10 @@ func putInstance(r *request) error {
 	if err != nil {
 		return err
 	}
-	checks := &r.gateway.checks
+	checks := r.gateway.checks
 	spec, plan, err := r.instanceSpec()
-	if err == nil && plan != nil && !checks.has(key) {
-		err = cmp.Or(checks.checkCapacity(key), r.keep(checkBytes))
+	if err == nil && plan != nil && !checks.Has(key) {
+		err = cmp.Or(checks.CheckCapacity(key), r.keep(healthcheck.Bytes))
 	}
 	if err != nil {
 		return err
@@ -137,16 +137,16 @@ func putInstance(r *request) error {
 		// If the outcome is unknown, the instance may have been registered despite the error. Read
 		// its record in the background, and start its health check if it exists.
 		if outcome(err) != "" && r.shared.Lasting {
-			r.gateway.clients.Attend(r.shared, func() { checks.load(checks.closing, r.shared, r.caller, key.path) })
+			checks.Recover(r.shared, r.caller, key.Path)
 		}
 		return err
 	case replayed:
 		stat, _, err := r.client.Exists(r.ctx, record.Path())
 		health, created = cmp.Or(health, spec.Health), err == nil && stat.Czxid == r.zxid
 	case plan == nil:
-		checks.stop(key)
+		checks.Stop(key)
 	default:
-		checks.start(key, r.shared, r.caller, plan)
+		checks.Start(key, r.shared, r.caller, plan)
 	}
 	if created {
 		return r.replyRegistered(http.StatusCreated, health)
@@ -164,7 +164,7 @@ func deleteInstance(r *request) error {
 		return err
 	}
 	if !replayed {
-		r.gateway.checks.stop(key)
+		r.gateway.checks.Stop(key)
 	}
 	return r.replyEmpty(http.StatusNoContent)
 }
@@ -181,7 +181,7 @@ func putHealth(r *request) error {
 	if err := body.validate(); err != nil {
 		return err
 	}
-	if r.gateway.checks.asks(key) {
+	if r.gateway.checks.Probes(key) {
 		return &problem.Problem{Status: http.StatusConflict, Code: "Checked", Path: record.Path(), Detail: "the server probes this instance; to report its health, register it without a check or with a ttl"}
 	}
 	replayed, err := r.once(func(commit recipes.CommitFunc) error { return record.SetHealth(r.ctx, body.Health, body.Note, commit) })
@@ -189,7 +189,7 @@ func putHealth(r *request) error {
 		return err
 	}
 	if !replayed {
-		r.gateway.checks.report(key, assessment{body.Health, body.Note})
+		r.gateway.checks.Report(key, body.Health, body.Note)
 	}
 	return r.replyRegistered(http.StatusOK, body.Health)
 }

@@ -1,15 +1,11 @@
 package gateway
 
 import (
-	"context"
 	"fmt"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/internal/service/inprocess"
-	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 )
 
 // Serve lets the external tests use an in-memory network.
@@ -27,19 +23,6 @@ func (l *Listener) LimitMultiplexed(requests int) {
 	l.multiplexed.mu.Lock()
 	defer l.multiplexed.mu.Unlock()
 	l.multiplexed.max = requests
-}
-
-func TestPersistRetriesOnlyTransientErrors(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		results := []error{context.DeadlineExceeded, client.ErrNoAuth, nil}
-		new(checks).persist(t.Context(), &pool.Entry{}, func(context.Context) (err error) {
-			err, results = results[0], results[1:]
-			return err
-		})
-		if len(results) != 1 {
-			t.Errorf("got %d attempts, want 2", 3-len(results))
-		}
-	})
 }
 
 func TestSlotsAreFreed(t *testing.T) {
@@ -93,28 +76,6 @@ func FuzzGuardHeaders(f *testing.F) {
 			t.Errorf("%q matches everything", text)
 		}
 	})
-}
-
-func TestCheckLimitIsPerNamespace(t *testing.T) {
-	c := checks{running: map[sessionPath]*runningCheck{}}
-	instance := func(team, i int) sessionPath {
-		return sessionPath{1, fmt.Sprintf("/namespaces/team%d/services/web%d/a", team, i)}
-	}
-	const teams = allChecksMax / checksMax
-	for team := range teams {
-		if err := c.checkCapacity(instance(team, 0)); err != nil {
-			t.Fatalf("team %d: %v", team, err)
-		}
-		for i := range checksMax {
-			c.running[instance(team, i)] = new(runningCheck)
-		}
-		if again, more := c.checkCapacity(instance(team, 0)), c.checkCapacity(instance(team, checksMax)); again != nil || more == nil {
-			t.Fatalf("team %d at its limit: registering again: %v; one more: %v", team, again, more)
-		}
-	}
-	if c.checkCapacity(instance(teams, 0)) == nil {
-		t.Error("the total is not limited")
-	}
 }
 
 func TestNamespaceLeavesStreamsForOthers(t *testing.T) {

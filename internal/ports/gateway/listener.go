@@ -122,7 +122,7 @@ func (l *Listener) Addr() string { return l.addr.String() }
 // with status 503. See [New] for prober.
 func (l *Listener) Started(s Server, prober *healthcheck.Prober) {
 	g := newGateway(s, prober, max(1, l.conns.limit-l.conns.limit/8))
-	g.clients.Go(func() { g.adoptOrphans(s) })
+	g.clients.Go(func() { g.checks.AdoptOrphans(s.OrphanedInstances, s.MemoryBudget()) })
 	l.certs.Report(s.ClientCertificates())
 	l.gateway.Store(g)
 }

@@ -14,7 +14,6 @@ import (
 const (
 	streamBytes = 48 << 10 // a stream or lock wait: three goroutines and net/http's buffers
 	watchBytes  = 4 << 10  // a watch of the Go client
-	checkBytes  = 16 << 10 // a health check
 	feedBytes   = 32 << 10 // a feed without its data
 	entryBytes  = 512      // a listed node without its value, decoded and as JSON
 

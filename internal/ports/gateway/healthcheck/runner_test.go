@@ -1,15 +1,18 @@
-package gateway
+package healthcheck
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"sync"
 	"sync/atomic"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 	"github.com/coxswain-io/coxswain/internal/service/inprocess"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -23,18 +26,18 @@ func TestHangingProbesDelayNoOtherNamespace(t *testing.T) {
 		}
 	}))
 	defer service.Close()
-	networks, err := healthcheck.ParseNetworks("127.0.0.0/8")
+	networks, err := ParseNetworks("127.0.0.0/8")
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := checks{prober: healthcheck.NewProber(networks, nil)}
+	all := Runner{prober: NewProber(networks, nil)}
 	checkIn := func(namespace string) *runningCheck {
-		spec := healthcheck.Spec{HTTP: service.URL + "/" + namespace, Timeout: "10s"}
+		spec := Spec{HTTP: service.URL + "/" + namespace, Timeout: "10s"}
 		plan, err := spec.Plan()
 		if err != nil {
 			t.Fatal(err)
 		}
-		return &runningCheck{sessionPath: sessionPath{path: "/namespaces/" + namespace + "/services/web/a"}, plan: plan}
+		return &runningCheck{Key: Key{Path: "/namespaces/" + namespace + "/services/web/a"}, plan: plan}
 	}
 
 	var probing sync.WaitGroup
@@ -67,14 +70,49 @@ func TestOrphanIsLeftAloneIfItsTargetIsOutOfReach(t *testing.T) {
 		{"127.0.0.0/8", `{"tcp":"` + service.Listener.Addr().String() + `"}`, true},
 		{"127.9.0.0/16", `{"http":"` + service.URL + `"}`, false},
 	} {
-		networks, err := healthcheck.ParseNetworks(test.networks)
+		networks, err := ParseNetworks(test.networks)
 		if err != nil {
 			t.Fatal(err)
 		}
-		all := checks{prober: healthcheck.NewProber(networks, nil)} // without clients, a write panics
+		all := Runner{prober: NewProber(networks, nil)} // without clients, a write panics
 		all.runOrphan(t.Context(), inprocess.Orphan{Path: "/services/web/a", Check: test.check, Authorized: true, Remote: test.remote})
 		if probes.Load() > 0 {
 			t.Fatalf("%+v: the service was probed", test)
 		}
+	}
+}
+
+func TestPersistRetriesOnlyTransientErrors(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		results := []error{context.DeadlineExceeded, client.ErrNoAuth, nil}
+		new(Runner).persist(t.Context(), &pool.Entry{}, func(context.Context) (err error) {
+			err, results = results[0], results[1:]
+			return err
+		})
+		if len(results) != 1 {
+			t.Errorf("got %d attempts, want 2", 3-len(results))
+		}
+	})
+}
+
+func TestCheckLimitIsPerNamespace(t *testing.T) {
+	c := Runner{running: map[Key]*runningCheck{}}
+	instance := func(team, i int) Key {
+		return Key{1, fmt.Sprintf("/namespaces/team%d/services/web%d/a", team, i)}
+	}
+	const teams = allChecksMax / checksMax
+	for team := range teams {
+		if err := c.CheckCapacity(instance(team, 0)); err != nil {
+			t.Fatalf("team %d: %v", team, err)
+		}
+		for i := range checksMax {
+			c.running[instance(team, i)] = new(runningCheck)
+		}
+		if again, more := c.CheckCapacity(instance(team, 0)), c.CheckCapacity(instance(team, checksMax)); again != nil || more == nil {
+			t.Fatalf("team %d at its limit: registering again: %v; one more: %v", team, again, more)
+		}
+	}
+	if c.CheckCapacity(instance(teams, 0)) == nil {
+		t.Error("the total is not limited")
 	}
 }

@@ -1,4 +1,4 @@
-package gateway
+package healthcheck
 
 import (
 	"context"
@@ -13,7 +13,6 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
-	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
@@ -34,20 +33,32 @@ const (
 // checkRetry is the maximum delay before a check retries a failed read or write.
 const checkRetry = 5 * time.Second
 
-// checks runs the health checks of the instances whose sessions are attached to this server. A
+// callMax is the timeout for a read or write.
+const callMax = 10 * time.Second
+
+// Bytes is the estimated size of a running check, which it charges to the server's memory budget.
+const Bytes = 16 << 10
+
+// A Key identifies a service instance by its session and its path from the cluster's root.
+type Key struct {
+	Session client.SessionID
+	Path    string
+}
+
+// A Runner runs the health checks of the instances whose sessions are attached to this server. A
 // check is stored in its instance's record, so the next server to attach the session resumes it.
-type checks struct {
+type Runner struct {
 	clients *pool.Pool
-	prober  *healthcheck.Prober // nil if only TTL checks are enabled
-	closing context.Context     // canceled to stop all checks; [pool.Pool.Close] waits for them
+	prober  *Prober         // nil if only TTL checks are enabled
+	closing context.Context // canceled to stop all checks; [pool.Pool.Close] waits for them
 
 	mu      sync.Mutex
-	running map[sessionPath]*runningCheck
+	running map[Key]*runningCheck
 }
 
 type runningCheck struct {
-	sessionPath
-	plan    healthcheck.Plan
+	Key
+	plan    Plan
 	who     pool.Caller     // the caller that registered the instance
 	shared  *pool.Entry     // the client attached to the session; the check stops when it closes
 	reports chan assessment // holds the latest health that the instance reported itself
@@ -68,12 +79,14 @@ type assessment struct {
 	note   string
 }
 
-func (c *checks) init(closing context.Context, all *pool.Pool, prober *healthcheck.Prober) {
-	c.closing, c.clients, c.prober, c.running = closing, all, prober, map[sessionPath]*runningCheck{}
+// NewRunner returns a runner whose checks use clients, and stop when closing is canceled. If prober
+// is nil, it accepts only TTL checks.
+func NewRunner(closing context.Context, clients *pool.Pool, prober *Prober) *Runner {
+	return &Runner{closing: closing, clients: clients, prober: prober, running: map[Key]*runningCheck{}}
 }
 
-// accept validates spec and returns its plan. It fails if this server cannot run the check.
-func (c *checks) accept(spec *healthcheck.Spec) (healthcheck.Plan, error) {
+// Accept validates spec and returns its plan. It fails if this server cannot run the check.
+func (c *Runner) Accept(spec *Spec) (Plan, error) {
 	plan, err := spec.Plan()
 	if err != nil {
 		return plan, problem.BadRequest("%v", err)
@@ -84,9 +97,9 @@ func (c *checks) accept(spec *healthcheck.Spec) (healthcheck.Plan, error) {
 	return plan, nil
 }
 
-// checkCapacity returns an error if a check for the instance would exceed a limit.
-func (c *checks) checkCapacity(of sessionPath) error {
-	registry := func(k sessionPath) string { return nodepath.Parent(nodepath.Parent(k.path)) }
+// CheckCapacity returns an error if a check for the instance would exceed a limit.
+func (c *Runner) CheckCapacity(of Key) error {
+	registry := func(k Key) string { return nodepath.Parent(nodepath.Parent(k.Path)) }
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running[of] != nil {
@@ -107,27 +120,27 @@ func (c *checks) checkCapacity(of sessionPath) error {
 	return nil
 }
 
-// has reports whether an instance has a running check.
-func (c *checks) has(of sessionPath) bool {
+// Has reports whether an instance has a running check.
+func (c *Runner) Has(of Key) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.running[of] != nil
 }
 
-// start starts a check for an instance, replacing any previous one. If the same check is already
+// Start starts a check for an instance, replacing any previous one. If the same check is already
 // running, it continues, and the call counts as a passing report.
-func (c *checks) start(of sessionPath, s *pool.Entry, who pool.Caller, plan *healthcheck.Plan) {
+func (c *Runner) Start(of Key, s *pool.Entry, who pool.Caller, plan *Plan) {
 	c.mu.Lock()
 	k := c.running[of]
 	c.mu.Unlock()
 	if k != nil && k.shared == s && k.plan == *plan {
-		c.report(of, assessment{health: recipes.HealthPassing})
+		c.Report(of, recipes.HealthPassing, "")
 		return
 	}
 	ctx, stop := context.WithCancel(c.closing)
 	// Store results through the caller's pooled client. Writing through the instance's session
 	// would renew that session and keep it from expiring.
-	k = &runningCheck{sessionPath: of, plan: *plan, who: who.WithoutSession(), shared: s, reports: make(chan assessment, 1), began: time.Now(), stop: stop}
+	k = &runningCheck{Key: of, plan: *plan, who: who.WithoutSession(), shared: s, reports: make(chan assessment, 1), began: time.Now(), stop: stop}
 	c.mu.Lock()
 	if old := c.running[of]; old != nil {
 		old.stop()
@@ -139,7 +152,7 @@ func (c *checks) start(of sessionPath, s *pool.Entry, who pool.Caller, plan *hea
 		defer holder.Close()
 		// Charge the check's memory at priority Always, which cannot fail. The memory limit was
 		// already checked when the instance registered.
-		_ = holder.Charge(checkBytes, budget.Always)
+		_ = holder.Charge(Bytes, budget.Always)
 		c.run(ctx, k)
 		c.end(k)
 	})
@@ -149,17 +162,17 @@ func (c *checks) start(of sessionPath, s *pool.Entry, who pool.Caller, plan *hea
 }
 
 // end stops k and removes it from the running checks.
-func (c *checks) end(k *runningCheck) {
+func (c *Runner) end(k *runningCheck) {
 	k.stop()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.running[k.sessionPath] == k {
-		delete(c.running, k.sessionPath)
+	if c.running[k.Key] == k {
+		delete(c.running, k.Key)
 	}
 }
 
-// stop stops an instance's check, if it has one.
-func (c *checks) stop(of sessionPath) {
+// Stop stops an instance's check, if it has one.
+func (c *Runner) Stop(of Key) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if k := c.running[of]; k != nil {
@@ -168,16 +181,16 @@ func (c *checks) stop(of sessionPath) {
 	}
 }
 
-// asks reports whether the instance has an HTTP or TCP check, which the server probes.
-func (c *checks) asks(of sessionPath) bool {
+// Probes reports whether the instance has an HTTP or TCP check, which the server probes.
+func (c *Runner) Probes(of Key) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.running[of]
 	return k != nil && !k.plan.Reports
 }
 
-// report passes an instance's own health report to its TTL check, if it has one.
-func (c *checks) report(of sessionPath, health assessment) {
+// Report passes an instance's own health report to its TTL check, if it has one.
+func (c *Runner) Report(of Key, health recipes.Health, note string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.running[of]
@@ -188,12 +201,12 @@ func (c *checks) report(of sessionPath, health assessment) {
 	case <-k.reports: // discard the previous report
 	default:
 	}
-	k.reports <- health // cannot block: only this function sends, and it holds mu
+	k.reports <- assessment{health, note} // cannot block: only this function sends, and it holds mu
 }
 
-// resume starts the health checks stored in a session's service instances. It is called when the
+// Resume starts the health checks stored in a session's service instances. It is called when the
 // session has been attached to this server.
-func (c *checks) resume(s *pool.Entry, who pool.Caller) {
+func (c *Runner) Resume(s *pool.Entry, who pool.Caller) {
 	var nodes []string
 	c.persist(c.closing, s, func(ctx context.Context) (err error) {
 		if nodes, err = s.Client.Ephemerals(ctx, "/"); errors.Is(err, client.ErrNoAuth) {
@@ -214,9 +227,9 @@ func (c *checks) resume(s *pool.Entry, who pool.Caller) {
 
 // persist retries read until it succeeds, fails permanently or s has ended. It has no retry limit,
 // because a check that is never loaded would leave its instance marked as passing.
-func (c *checks) persist(ctx context.Context, s *pool.Entry, read func(context.Context) error) {
+func (c *Runner) persist(ctx context.Context, s *pool.Entry, read func(context.Context) error) {
 	for {
-		attempt, cancel := context.WithTimeout(ctx, answerMax)
+		attempt, cancel := context.WithTimeout(ctx, callMax)
 		err := read(attempt)
 		cancel()
 		if err == nil || isPermanent(err) || s.Ended() || sleep.For(ctx, checkRetry) != nil {
@@ -230,8 +243,14 @@ func isPermanent(err error) bool {
 	return errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrBadArguments) || errors.Is(err, client.ErrTooLarge)
 }
 
+// Recover reads the session's instance at path in the background, and starts its check if it has
+// one. It is for a registration whose outcome is unknown.
+func (c *Runner) Recover(s *pool.Entry, who pool.Caller, path string) {
+	c.clients.Attend(s, func() { c.load(c.closing, s, who, path) })
+}
+
 // load starts the check that is stored in the session's instance at path, if there is one.
-func (c *checks) load(ctx context.Context, s *pool.Entry, who pool.Caller, path string) {
+func (c *Runner) load(ctx context.Context, s *pool.Entry, who pool.Caller, path string) {
 	var node client.Node
 	c.persist(ctx, s, func(ctx context.Context) (err error) {
 		if node, err = s.Client.Get(ctx, path); errors.Is(err, client.ErrNoAuth) {
@@ -246,19 +265,19 @@ func (c *checks) load(ctx context.Context, s *pool.Entry, who pool.Caller, path 
 		return err
 	})
 	var record layout.Instance
-	var spec healthcheck.Spec
+	var spec Spec
 	if json.Unmarshal(node.Data, &record) != nil || json.Unmarshal(record.Check, &spec) != nil {
 		return
 	}
 	if plan, err := spec.Plan(); err == nil {
-		c.start(sessionPath{who.Session.Session(), path}, s, who, &plan)
+		c.Start(Key{who.Session.Session(), path}, s, who, &plan)
 	}
 }
 
 // run checks an instance until it is deregistered or its session expires or moves. If the session's
 // login is revoked and the client presents no new credentials before the next check is due, run
 // marks the instance critical and returns.
-func (c *checks) run(ctx context.Context, k *runningCheck) {
+func (c *Runner) run(ctx context.Context, k *runningCheck) {
 	timer := time.NewTimer(k.firstDelay())
 	defer timer.Stop()
 	for {
@@ -309,8 +328,8 @@ func (k *runningCheck) loggedOut() bool {
 }
 
 // assess probes an instance and returns its health. For a TTL check it is called only when the TTL
-// has expired, so the result is critical.
-func (c *checks) assess(ctx context.Context, k *runningCheck, loggedOut bool) assessment {
+// Has expired, so the result is critical.
+func (c *Runner) assess(ctx context.Context, k *runningCheck, loggedOut bool) assessment {
 	var wrong string
 	switch {
 	case loggedOut:
@@ -320,7 +339,7 @@ func (c *checks) assess(ctx context.Context, k *runningCheck, loggedOut bool) as
 	case c.prober == nil:
 		wrong = "its session has moved to a server without --check-networks"
 	default:
-		wrong = c.prober.Probe(ctx, nodepath.Parent(nodepath.Parent(k.path)), &k.plan)
+		wrong = c.prober.Probe(ctx, nodepath.Parent(nodepath.Parent(k.Path)), &k.plan)
 	}
 	if wrong == "" {
 		return assessment{health: recipes.HealthPassing}
@@ -330,13 +349,13 @@ func (c *checks) assess(ctx context.Context, k *runningCheck, loggedOut bool) as
 
 // write stores an instance's health if it has changed, acting as the user who registered it. If
 // that fails and the health is critical, write retries with the gateway's own permissions.
-func (c *checks) write(ctx context.Context, k *runningCheck, health assessment) error {
+func (c *Runner) write(ctx context.Context, k *runningCheck, health assessment) error {
 	if ctx.Err() != nil || k.written != nil && *k.written == health && k.settled {
 		return nil
 	}
 	err := c.writeAsUser(ctx, k, health)
 	if err != nil && !isOver(err) && health.health == recipes.HealthCritical {
-		ctx, cancel := context.WithTimeout(ctx, answerMax)
+		ctx, cancel := context.WithTimeout(ctx, callMax)
 		defer cancel()
 		err = c.asGateway(ctx, func(cl *client.Client) error {
 			// Check that the session is still on this server. A client whose login was revoked is
@@ -354,7 +373,7 @@ func (c *checks) write(ctx context.Context, k *runningCheck, health assessment) 
 	return err
 }
 
-func (c *checks) writeAsUser(ctx context.Context, k *runningCheck, health assessment) error {
+func (c *Runner) writeAsUser(ctx context.Context, k *runningCheck, health assessment) error {
 	if k.loggedOut() {
 		return k.shared.Client.Err()
 	}
@@ -374,7 +393,7 @@ func (c *checks) writeAsUser(ctx context.Context, k *runningCheck, health assess
 	return k.setHealth(ctx, writer.Client, health, writer.Client.Multi)
 }
 
-func (c *checks) asGateway(ctx context.Context, f func(*client.Client) error) error {
+func (c *Runner) asGateway(ctx context.Context, f func(*client.Client) error) error {
 	s, release, err := c.clients.Share(ctx, pool.Gateway)
 	if err != nil {
 		return err
@@ -387,8 +406,8 @@ func (c *checks) asGateway(ctx context.Context, f func(*client.Client) error) er
 // server should still run the check. It returns [recipes.ErrNotRegistered] if the session has ended
 // or ours returns false.
 func (k *runningCheck) checkSession(ctx context.Context, cl *client.Client, ours func(client.SessionEntry) bool) error {
-	for e, err := range cl.SessionsAfter(ctx, k.session-1) {
-		if err != nil || e.ID == k.session && ours(e) {
+	for e, err := range cl.SessionsAfter(ctx, k.Session-1) {
+		if err != nil || e.ID == k.Session && ours(e) {
 			return err
 		}
 		break
@@ -397,8 +416,8 @@ func (k *runningCheck) checkSession(ctx context.Context, cl *client.Client, ours
 }
 
 func (k *runningCheck) setHealth(ctx context.Context, cl *client.Client, health assessment, commit recipes.CommitFunc) error {
-	service := nodepath.Parent(k.path)
-	record, err := recipes.NewRegistry(cl, nodepath.Parent(service)).Record(nodepath.Name(service), nodepath.Name(k.path), k.session)
+	service := nodepath.Parent(k.Path)
+	record, err := recipes.NewRegistry(cl, nodepath.Parent(service)).Record(nodepath.Name(service), nodepath.Name(k.Path), k.Session)
 	if err != nil {
 		return err
 	}

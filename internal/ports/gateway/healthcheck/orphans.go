@@ -1,4 +1,4 @@
-package gateway
+package healthcheck
 
 import (
 	"cmp"
@@ -11,7 +11,6 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/network/addr"
-	"github.com/coxswain-io/coxswain/internal/ports/gateway/healthcheck"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/internal/service/inprocess"
 )
@@ -26,21 +25,22 @@ const (
 
 	// handoverMax is the time, from when a check starts on this server, during which a late write
 	// from the server that previously ran the check may still be applied.
-	handoverMax = 2 * answerMax
+	handoverMax = 2 * callMax
 )
 
-// adoptOrphans runs the health checks of the orphans that s lists, until the gateway closes.
-func (g *Gateway) adoptOrphans(s Server) {
+// AdoptOrphans runs the health checks of the instances that list returns, and charges them to
+// memory. It returns when the runner is closing.
+func (c *Runner) AdoptOrphans(list func() []inprocess.Orphan, memory *budget.Pool) {
 	var adopted map[inprocess.Orphan]context.CancelFunc
-	for sleep.For(g.closing, adoptEvery) == nil {
+	for sleep.For(c.closing, adoptEvery) == nil {
 		previous := adopted
 		adopted = map[inprocess.Orphan]context.CancelFunc{}
-		for _, o := range s.OrphanedInstances() {
+		for _, o := range list() {
 			if stop := previous[o]; stop != nil {
 				adopted[o] = stop
 				delete(previous, o)
-			} else if !g.checks.has(sessionPath{o.Session, o.Path}) {
-				adopted[o] = g.adopt(o)
+			} else if !c.Has(Key{o.Session, o.Path}) {
+				adopted[o] = c.adopt(o, memory)
 			}
 		}
 		for _, stop := range previous {
@@ -49,15 +49,15 @@ func (g *Gateway) adoptOrphans(s Server) {
 	}
 }
 
-func (g *Gateway) adopt(o inprocess.Orphan) (stop context.CancelFunc) {
-	ctx, stop := context.WithCancel(g.closing)
-	g.clients.Go(func() {
-		holder := g.budget().NewHolder("", nil)
+func (c *Runner) adopt(o inprocess.Orphan, memory *budget.Pool) (stop context.CancelFunc) {
+	ctx, stop := context.WithCancel(c.closing)
+	c.clients.Go(func() {
+		holder := memory.NewHolder("", nil)
 		defer holder.Close()
 		// Charge the check's memory at priority Always, which cannot fail. The memory limit was
 		// already checked when the instance registered.
-		_ = holder.Charge(checkBytes, budget.Always)
-		g.checks.runOrphan(ctx, o)
+		_ = holder.Charge(Bytes, budget.Always)
+		c.runOrphan(ctx, o)
 	})
 	return stop
 }
@@ -65,8 +65,8 @@ func (g *Gateway) adopt(o inprocess.Orphan) (stop context.CancelFunc) {
 // runOrphan runs o's health check until ctx is done. If this server cannot probe the instance, it
 // leaves the health unchanged. The exception is an instance whose login is no longer valid, which
 // is marked critical without a probe.
-func (c *checks) runOrphan(ctx context.Context, o inprocess.Orphan) {
-	var spec healthcheck.Spec
+func (c *Runner) runOrphan(ctx context.Context, o inprocess.Orphan) {
+	var spec Spec
 	if json.Unmarshal([]byte(o.Check), &spec) != nil {
 		return
 	}
@@ -78,11 +78,11 @@ func (c *checks) runOrphan(ctx context.Context, o inprocess.Orphan) {
 	if outOfReach && o.Authorized {
 		return
 	}
-	k := &runningCheck{sessionPath: sessionPath{o.Session, o.Path}, plan: plan}
+	k := &runningCheck{Key: Key{o.Session, o.Path}, plan: plan}
 	for next := k.firstDelay(); sleep.For(ctx, next) == nil; {
 		next = plan.Every
 		health := c.assess(ctx, k, !o.Authorized)
-		if health.note == healthcheck.Forbidden {
+		if health.note == Forbidden {
 			return
 		}
 		if c.writeOrphan(ctx, k, health) != nil {
@@ -92,18 +92,18 @@ func (c *checks) runOrphan(ctx context.Context, o inprocess.Orphan) {
 }
 
 // targetsLoopback reports whether a check probes the machine that runs it.
-func targetsLoopback(spec *healthcheck.Spec) bool {
+func targetsLoopback(spec *Spec) bool {
 	u, err := url.Parse(cmp.Or(spec.HTTP, "tcp://"+spec.TCP))
 	return err == nil && addr.IsLoopback(strings.ToLower(u.Hostname()))
 }
 
 // writeOrphan writes an instance's health if it has changed and the session is still detached.
-func (c *checks) writeOrphan(ctx context.Context, k *runningCheck, health assessment) error {
+func (c *Runner) writeOrphan(ctx context.Context, k *runningCheck, health assessment) error {
 	// Do not store the result after a cancellation, which may itself have made the probe fail.
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerMax)
+	ctx, cancel := context.WithTimeout(ctx, callMax)
 	defer cancel()
 	return c.asGateway(ctx, func(cl *client.Client) error {
 		return k.setHealth(ctx, cl, health, func(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
