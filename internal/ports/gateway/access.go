@@ -8,6 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -30,7 +31,7 @@ var accessRoutes = []route{
 	},
 	{
 		method: "PUT", path: "/v1/acl/{path...}", summary: "replace a node's ACL; an empty list removes it", body: `{"acl":["user:alice:rw"]}`,
-		params: []param{{"version", "required ACL version (aversion in the stat)", integerSchema}},
+		params: []param{{"version", "required ACL version (aversion in the stat)", openapi.Integer}},
 		id:     "setACL", answer: putACL, guards: []string{holdHeader, keyHeader, ifMatch}, accepts: aclUpdateJSON{},
 		returns: []response{{http.StatusOK, mediaJSON, aclJSON{}}},
 	},
@@ -67,7 +68,7 @@ func (r *request) readableRoots() ([]string, error) {
 	return roots, nil
 }
 
-var detailsParam = param{"details", "also report which actions would be rejected, and who has access", booleanSchema}
+var detailsParam = param{"details", "also report which actions would be rejected, and who has access", openapi.Boolean}
 
 type permissionsJSON struct {
 	Path    string            `json:"path"`          // the node's path

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -17,8 +18,8 @@ import (
 
 // Parameters of lock and election requests.
 var (
-	waitParam       = param{"wait", "maximum time to wait, such as 30s; by default the request does not wait", stringSchema}
-	compatibleParam = param{"compatible", "ZooKeeper library whose clients must also respect this hold", enum(layout.Libraries...)}
+	waitParam       = param{"wait", "maximum time to wait, such as 30s; by default the request does not wait", openapi.String}
+	compatibleParam = param{"compatible", "ZooKeeper library whose clients must also respect this hold", openapi.Enum(layout.Libraries...)}
 )
 
 // An enterFunc finds or creates the session's ticket, which is its node in the queue of a lock or

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 var changeRoutes = []route{{
 	method: "GET", path: "/v1/changes", summary: "stream the paths of nodes that changed or whose children changed",
-	params: []param{{"paths", "node paths, one per line", stringSchema}, sinceParam},
+	params: []param{{"paths", "node paths, one per line", openapi.String}, sinceParam},
 	id:     "watchChanges", answer: getChanges,
 	returns: []response{{http.StatusOK, mediaEvents, changesJSON{}}},
 }}

@@ -6,17 +6,18 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 var childRoutes = []route{{
 	method: "GET", path: "/v1/children/{path...}", summary: "list a node's children with their stats, sorted by name; an unreadable child's stat is null",
-	params: append([]param{limitParam, {"after", "pagination cursor: the next field of the previous page", stringSchema}, {"names", "return names only, without stats", booleanSchema}}, levelParams...),
+	params: append([]param{limitParam, {"after", "pagination cursor: the next field of the previous page", openapi.String}, {"names", "return names only, without stats", openapi.Boolean}}, levelParams...),
 	id:     "listChildren", answer: getChildren,
 	returns: []response{{http.StatusOK, mediaJSON, childrenJSON{}}},
 }}
 
-var limitParam = param{"limit", "maximum page size; the response includes next if more entries remain", integerSchema}
+var limitParam = param{"limit", "maximum page size; the response includes next if more entries remain", openapi.Integer}
 
 // childJSON is one child of a node.
 type childJSON struct {

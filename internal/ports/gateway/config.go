@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -24,7 +25,7 @@ const configPath = "/v1/config/{name...}"
 var configRoutes = []route{
 	{
 		method: "GET", path: configPath, summary: "read a configuration's JSON value",
-		params: []param{{"version", "version to read instead of the latest", integerSchema}, {"history", "list the retained versions, newest first", booleanSchema}, followParam, staleParam},
+		params: []param{{"version", "version to read instead of the latest", openapi.Integer}, {"history", "list the retained versions, newest first", openapi.Boolean}, followParam, staleParam},
 		id:     "getConfig", answer: getConfig, guards: []string{ifMatch, ifNoneMatch},
 		returns: []response{{http.StatusOK, mediaJSON, json.RawMessage{}}, {http.StatusOK, mediaJSON, historyJSON{}}, {http.StatusOK, mediaEvents, nodejson.Version{}}, notModified},
 	},
@@ -36,13 +37,13 @@ var configRoutes = []route{
 	},
 	{
 		method: "POST", path: configPath, summary: "roll back by saving an earlier value as a new version",
-		params: []param{{"rollback", "version to roll back to", integerSchema}, commentParam},
+		params: []param{{"rollback", "version to roll back to", openapi.Integer}, commentParam},
 		id:     "rollBackConfig", answer: postConfig, guards: []string{holdHeader, keyHeader, ifMatch, ifNoneMatch},
 		returns: []response{{http.StatusOK, mediaJSON, nodejson.Version{}}},
 	},
 }
 
-var commentParam = param{"comment", "comment to store with the version", stringSchema}
+var commentParam = param{"comment", "comment to store with the version", openapi.String}
 
 type (
 	jsonConfig    = recipes.Config[json.RawMessage]

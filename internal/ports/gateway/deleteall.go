@@ -8,10 +8,11 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/clientside/batchdelete"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
-var batchesParam = param{"batches", "with recursive, delete a subtree that is too large for one transaction in several", booleanSchema}
+var batchesParam = param{"batches", "with recursive, delete a subtree that is too large for one transaction in several", openapi.Boolean}
 
 // deleteInBatches deletes a subtree of any size. The request's time limit and its Coxswain-Hold
 // header apply to each batch.

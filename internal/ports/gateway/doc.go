@@ -44,9 +44,9 @@
 //
 // Each resource has a file with a table of its routes; [routes] joins the tables. A route lists the
 // query parameters and guard headers (such as If-Match) that it accepts, and any others are
-// rejected. It also declares its request and response types, from which the OpenAPI document is
-// derived. Its handler either responds or returns an error. Writes go through [request.write] or
-// [request.once], which apply the Coxswain-Hold and Idempotency-Key headers.
+// rejected. It also declares its request and response types, from which package openapi derives
+// the OpenAPI document. Its handler either responds or returns an error. Writes go through
+// [request.write] or [request.once], which apply the Coxswain-Hold and Idempotency-Key headers.
 //
 // The comments of the JSON fields are their descriptions in the OpenAPI document. After changing
 // one, run go test -run TestFieldDescriptions -update.

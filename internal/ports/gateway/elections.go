@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
@@ -19,7 +20,7 @@ const electionPath = "/v1/elections/{name...}"
 var electionRoutes = []route{
 	{
 		method: "GET", path: electionPath, summary: "get the current leader; term is absent if there is none",
-		params: []param{{"follow", "stream leader changes", booleanSchema}, sinceParam, staleParam},
+		params: []param{{"follow", "stream leader changes", openapi.Boolean}, sinceParam, staleParam},
 		id:     "getLeader", answer: getElection,
 		returns: []response{{http.StatusOK, mediaJSON, termJSON{}}, {http.StatusOK, mediaEvents, termJSON{}}},
 	},

@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/frontend/deadlock"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/service/inprocess"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -18,9 +19,9 @@ const explainedMax = 200_000
 var explainRoutes = []route{{
 	method: "GET", path: "/v1/explain/{path...}", summary: "get the holders and waiters of a lock, election or semaphore",
 	params: []param{
-		{"recursive", "cover the whole subtree and report deadlocks", booleanSchema},
-		{"unconfirmed", "with recursive, report wait cycles as deadlocks without watching them for 5 s", booleanSchema},
-		{"granted", "report when each holder stopped waiting", booleanSchema},
+		{"recursive", "cover the whole subtree and report deadlocks", openapi.Boolean},
+		{"unconfirmed", "with recursive, report wait cycles as deadlocks without watching them for 5 s", openapi.Boolean},
+		{"granted", "report when each holder stopped waiting", openapi.Boolean},
 		staleParam,
 	},
 	id: "explain", answer: getExplanation,

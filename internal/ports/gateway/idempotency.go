@@ -11,11 +11,12 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-var sequenceParam = param{"sequence", "numbers the requests that reuse one " + keyHeader + ", from 1; only the latest can be retried", integerSchema}
+var sequenceParam = param{"sequence", "numbers the requests that reuse one " + keyHeader + ", from 1; only the latest can be retried", openapi.Integer}
 
 // errCompleted is returned for a retry whose first attempt finished without changing anything.
 var errCompleted = errors.New("an earlier request with this " + keyHeader + " finished without changing anything; use a new key")

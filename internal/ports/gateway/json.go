@@ -14,9 +14,12 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/wire"
 )
+
+var rawJSONType = reflect.TypeFor[json.RawMessage]()
 
 // elementsMax limits the number of elements in each JSON array or object of a request. It is
 // checked before decoding, because an element of three bytes can take hundreds once decoded.
@@ -52,7 +55,7 @@ func decodeJSON(body []byte, v any) error {
 		return problem.BadRequest("the body has more than one JSON value")
 	}
 	d.Reset(bytes.NewBuffer(body), repeats)
-	root := jsonField{name: "the body", typ: reflect.TypeOf(v)}
+	root := openapi.Field{Name: "the body", Type: reflect.TypeOf(v)}
 	if err := checkValue(d, root); err != nil {
 		return err
 	}
@@ -78,16 +81,16 @@ func invalidJSON(err error) error {
 
 // innermost returns the name of the last struct field on a dotted path below field. The path may
 // also contain array indexes and map keys.
-func innermost(field jsonField, path string) string {
+func innermost(field openapi.Field, path string) string {
 	for part := range strings.SplitSeq(path, ".") {
-		switch t := indirect(field.typ); {
+		switch t := openapi.Indirect(field.Type); {
 		case t.Kind() == reflect.Slice:
-			field.typ = t.Elem()
+			field.Type = t.Elem()
 		case t.Kind() == reflect.Struct && part != "":
 			field = memberOf(t, part)
 		}
 	}
-	return field.name
+	return field.Name
 }
 
 // kindOf describes the JSON type that decodes into t, for error messages.
@@ -107,18 +110,18 @@ func kindOf(t reflect.Type) string {
 
 // checkValue consumes the value of a field and rejects what Unmarshal would accept silently:
 // repeated names, null or empty preconditions, and oversized collections.
-func checkValue(d *jsontext.Decoder, field jsonField) error {
+func checkValue(d *jsontext.Decoder, field openapi.Field) error {
 	token, err := d.ReadToken()
 	kind := token.Kind()
 	switch {
 	case err != nil:
 		return invalidJSON(err)
-	case field.rule == "guard" && (kind == 'n' || kind == '"' && token.String() == ""), field.rule == "nonnull" && kind == 'n':
-		return problem.BadRequest("the guard %s is empty; give it a value or omit it", field.name)
+	case field.Rule == "guard" && (kind == 'n' || kind == '"' && token.String() == ""), field.Rule == "nonnull" && kind == 'n':
+		return problem.BadRequest("the guard %s is empty; give it a value or omit it", field.Name)
 	case kind != '{' && kind != '[':
 		return nil
 	}
-	t, limit := indirect(field.typ), elementsMax
+	t, limit := openapi.Indirect(field.Type), elementsMax
 	switch t {
 	case rawJSONType:
 		limit = math.MaxInt // raw JSON is stored without being decoded, so it needs no limit
@@ -128,21 +131,21 @@ func checkValue(d *jsontext.Decoder, field jsonField) error {
 	seen := map[string]bool{}
 	for n := 0; d.PeekKind() != '}' && d.PeekKind() != ']'; n++ {
 		if n == limit {
-			return problem.Of(wire.CodeTooMany, fmt.Sprintf("%s has too many elements: the limit is %d", field.name, limit))
+			return problem.Of(wire.CodeTooMany, fmt.Sprintf("%s has too many elements: the limit is %d", field.Name, limit))
 		}
-		element := jsonField{name: field.name, typ: rawJSONType}
+		element := openapi.Field{Name: field.Name, Type: rawJSONType}
 		if kind == '{' {
 			name, err := d.ReadToken()
 			if err != nil {
 				return invalidJSON(err)
 			}
 			element = memberOf(t, name.String())
-			if seen[element.name] {
-				return problem.BadRequest("the body has %q twice in one object", element.name)
+			if seen[element.Name] {
+				return problem.BadRequest("the body has %q twice in one object", element.Name)
 			}
-			seen[element.name] = true
+			seen[element.Name] = true
 		} else if t.Kind() == reflect.Slice && t != rawJSONType {
-			element.typ = t.Elem()
+			element.Type = t.Elem()
 		}
 		if err := checkValue(d, element); err != nil {
 			return err
@@ -156,13 +159,13 @@ func checkValue(d *jsontext.Decoder, field jsonField) error {
 
 // memberOf returns the field of t that an object member decodes into. Like Unmarshal, it matches
 // struct fields case-insensitively.
-func memberOf(t reflect.Type, name string) jsonField {
+func memberOf(t reflect.Type, name string) openapi.Field {
 	if t.Kind() == reflect.Struct {
-		for _, f := range jsonFields(t) {
-			if strings.EqualFold(f.name, name) {
+		for _, f := range openapi.Fields(t) {
+			if strings.EqualFold(f.Name, name) {
 				return f
 			}
 		}
 	}
-	return jsonField{name: name, typ: rawJSONType}
+	return openapi.Field{Name: name, Type: rawJSONType}
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -16,14 +17,14 @@ import (
 const limiterPath = "/v1/limiters/{name}"
 
 var (
-	rateParam  = param{"rate", "tokens per second", object{"type": "number"}}
-	burstParam = param{"burst", "the most tokens that can accumulate", integerSchema}
+	rateParam  = param{"rate", "tokens per second", openapi.Object{"type": "number"}}
+	burstParam = param{"burst", "the most tokens that can accumulate", openapi.Integer}
 )
 
 var limiterRoutes = []route{
 	{
 		method: "POST", path: limiterPath, summary: "take tokens from a rate limiter",
-		params: []param{rateParam, burstParam, {takeParam.name, "the number of tokens; the default is 1", integerSchema}, waitParam},
+		params: []param{rateParam, burstParam, {takeParam.name, "the number of tokens; the default is 1", openapi.Integer}, waitParam},
 		id:     "takeTokens", answer: postLimiter, returns: []response{{http.StatusOK, mediaJSON, grantJSON{}}},
 	},
 	{

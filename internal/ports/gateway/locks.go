@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -23,7 +24,7 @@ var lockRoutes = []route{
 	},
 	{
 		method: "POST", path: lockPath, summary: "acquire a lock for the session; repeating the request returns the same hold", body: "optional human-readable label",
-		params: []param{waitParam, compatibleParam, ticketParam, {"shared", "acquire as a reader; requires a ticket", booleanSchema}}, session: true,
+		params: []param{waitParam, compatibleParam, ticketParam, {"shared", "acquire as a reader; requires a ticket", openapi.Boolean}}, session: true,
 		id: "acquireLock", answer: postLock, guards: []string{keyHeader},
 		returns: []response{{http.StatusOK, mediaJSON, holdJSON{}}, queuedResponse},
 	},

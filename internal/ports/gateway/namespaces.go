@@ -9,13 +9,14 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 // namespaceParam is accepted by every route, so that clients can always send it. Public routes
 // ignore it.
-var namespaceParam = param{"namespace", "resolve all paths and names in this namespace", stringSchema}
+var namespaceParam = param{"namespace", "resolve all paths and names in this namespace", openapi.String}
 
 var namespaceRoutes = []route{{
 	method: "GET", path: "/v1/namespaces", summary: "list the caller's namespaces with their limits and usage",

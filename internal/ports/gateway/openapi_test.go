@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
@@ -56,7 +57,7 @@ func TestTheDescriptionHasAllRoutes(t *testing.T) {
 // Some generators parse a node as JSON, but only ask for JSON if a parameter tells them to.
 func TestDescriptionAsksForNodesAsJSON(t *testing.T) {
 	i := slices.IndexFunc(nodeRoutes, func(r route) bool { return r.id == "getNode" })
-	asks := func(p object) bool { return p["name"] == "Accept" && p["schema"].(object)["default"] == mediaJSON }
+	asks := func(p openapi.Parameter) bool { return p.Name == "Accept" && p.Schema["default"] == mediaJSON }
 	if !slices.ContainsFunc(nodeRoutes[i].describeParameters(), asks) {
 		t.Error("getNode has no Accept parameter that defaults to JSON")
 	}

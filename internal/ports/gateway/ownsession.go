@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/wire"
@@ -24,7 +25,7 @@ const sessionHeader = "Coxswain-Session"
 var ownSessionRoutes = []route{
 	{
 		method: "POST", path: "/v1/sessions", summary: "open a session for ephemeral nodes and locks; Accept: text/plain returns only its secret",
-		params: []param{{"ttl", "idle timeout, from 1s to 10m (default 30s)", stringSchema}, {"name", "human-readable client name", stringSchema}, renewParam},
+		params: []param{{"ttl", "idle timeout, from 1s to 10m (default 30s)", openapi.String}, {"name", "human-readable client name", openapi.String}, renewParam},
 		id:     "openSession", answer: postSession, body: "the parameters, as an alternative to the query", accepts: sessionOptionsJSON{}, optional: true,
 		returns: []response{{http.StatusCreated, mediaJSON, ownSessionJSON{}}, {http.StatusCreated, mediaText, ""}},
 	},
@@ -35,7 +36,7 @@ var ownSessionRoutes = []route{
 	},
 	{
 		method: "PUT", path: "/v1/session", summary: "renew the session; any other request in the session also renews it", session: true,
-		params: []param{{"wait", "after renewing, wait this long for one of the holds to be lost", stringSchema}},
+		params: []param{{"wait", "after renewing, wait this long for one of the holds to be lost", openapi.String}},
 		id:     "renewSession", answer: putOwnSession, guards: []string{keyHeader},
 		body: "holds to check; the response lists those that are lost", accepts: renewalJSON{}, optional: true,
 		returns: []response{{http.StatusOK, mediaJSON, ownSessionJSON{}}},
@@ -72,7 +73,7 @@ const (
 	secretSuffix  = "~r"
 )
 
-var renewParam = param{"renew", "has no effect: only the arrival of a request renews a session", enum(renewRequests)}
+var renewParam = param{"renew", "has no effect: only the arrival of a request renews a session", openapi.Enum(renewRequests)}
 
 // sessionOptionsJSON is an alternative to the query parameters of POST /v1/sessions.
 type sessionOptionsJSON struct {

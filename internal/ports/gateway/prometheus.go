@@ -7,13 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
 var prometheusRoutes = []route{{
 	method: "GET", path: "/v1/prometheus/targets", summary: "list service instances in Prometheus's HTTP service discovery format",
-	params: []param{{"service", "return only instances of this service", stringSchema}, passingParam, tagParam, staleParam},
+	params: []param{{"service", "return only instances of this service", openapi.String}, passingParam, tagParam, staleParam},
 	id:     "listPrometheusTargets", answer: getTargets,
 	returns: []response{{http.StatusOK, mediaJSON, []targetGroupJSON{}}},
 }}

@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
@@ -23,7 +24,7 @@ const (
 	finishesAtOnceMax = 64   // of those that need their own transaction
 )
 
-var takeParam = param{"take", "the most items to claim; the default is 0", integerSchema}
+var takeParam = param{"take", "the most items to claim; the default is 0", openapi.Integer}
 
 var queueBatchRoutes = []route{{
 	method: "POST", path: queuePath + "/batch", summary: "finish claimed items and claim the next ones", session: true,

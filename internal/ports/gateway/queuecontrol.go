@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
@@ -13,9 +14,9 @@ import (
 const schedulePath = queuePath + "/schedules/{schedule}"
 
 var (
-	cronParam      = param{"cron", "five fields, six with seconds first, or a descriptor such as @daily", stringSchema}
-	zoneParam      = param{"zone", "time zone, such as Europe/Berlin; the default is UTC", stringSchema}
-	runMissedParam = param{"run_missed", "add an item for each missed due time, not only for the latest", booleanSchema}
+	cronParam      = param{"cron", "five fields, six with seconds first, or a descriptor such as @daily", openapi.String}
+	zoneParam      = param{"zone", "time zone, such as Europe/Berlin; the default is UTC", openapi.String}
+	runMissedParam = param{"run_missed", "add an item for each missed due time, not only for the latest", openapi.Boolean}
 )
 
 var queueControlRoutes = []route{

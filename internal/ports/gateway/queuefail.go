@@ -11,18 +11,19 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
 var (
-	maxAttemptsParam   = param{"max_attempts", "deliveries before an item fails; 0 means no limit", integerSchema}
-	retryDelayParam    = param{"retry_delay", "delay after the first attempt, which doubles with each further one; the default is 1s", stringSchema}
-	maxRetryDelayParam = param{"max_retry_delay", "longest delay between attempts; the default is 10m", stringSchema}
+	maxAttemptsParam   = param{"max_attempts", "deliveries before an item fails; 0 means no limit", openapi.Integer}
+	retryDelayParam    = param{"retry_delay", "delay after the first attempt, which doubles with each further one; the default is 1s", openapi.String}
+	maxRetryDelayParam = param{"max_retry_delay", "longest delay between attempts; the default is 10m", openapi.String}
 	policyParams       = []param{
 		maxAttemptsParam, retryDelayParam, maxRetryDelayParam,
-		{moveParam.name, "name of the queue to which a failed item moves; by default it stays in its own", stringSchema},
+		{moveParam.name, "name of the queue to which a failed item moves; by default it stays in its own", openapi.String},
 	}
 )
 

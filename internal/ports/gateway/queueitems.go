@@ -16,6 +16,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -32,7 +33,7 @@ const (
 
 var (
 	itemStates = []string{stateReady, string(recipes.ItemClaimed), stateDelayed, stateFailed, string(recipes.ItemBlocked)}
-	stateParam = param{"state", "list only the items in this state; failed includes those that failed in another queue", enum(itemStates...)}
+	stateParam = param{"state", "list only the items in this state; failed includes those that failed in another queue", openapi.Enum(itemStates...)}
 )
 
 var queueItemRoutes = []route{
@@ -44,7 +45,7 @@ var queueItemRoutes = []route{
 	{
 		method: "GET", path: queuePath + "/items", summary: "count a queue's items by state, and list up to 50 in each state",
 		id: "listItems", answer: getItems,
-		params:  []param{stateParam, {"after", "pagination cursor: a state's entry in the next field of the previous page", stringSchema}, staleParam},
+		params:  []param{stateParam, {"after", "pagination cursor: a state's entry in the next field of the previous page", openapi.String}, staleParam},
 		returns: []response{{http.StatusOK, mediaJSON, itemsJSON{}}},
 	},
 	{

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/base/metric"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
 const mediaMetrics = mediaText + "; version=0.0.4; charset=utf-8"
 
-var queuesFormatParam = param{"format", "prometheus: respond in Prometheus's text format, as for its Accept header", enum("json", "prometheus")}
+var queuesFormatParam = param{"format", "prometheus: respond in Prometheus's text format, as for its Accept header", openapi.Enum("json", "prometheus")}
 
 // wantsMetrics reports whether the response must be in Prometheus's text format. Without ?format=,
 // it looks for the format's version number in the Accept header, because many other HTTP clients

@@ -8,12 +8,13 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 var (
-	refundParam = param{"refund", "do not count this delivery as an attempt; the item goes behind the waiting ones", booleanSchema}
-	moveParam   = param{"to", "name of the queue to which the item moves, with its ID, data, priority and ACL", stringSchema}
+	refundParam = param{"refund", "do not count this delivery as an attempt; the item goes behind the waiting ones", openapi.Boolean}
+	moveParam   = param{"to", "name of the queue to which the item moves, with its ID, data, priority and ACL", openapi.String}
 )
 
 type movedJSON struct {

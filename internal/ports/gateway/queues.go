@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -20,10 +21,10 @@ import (
 const queuePath = "/v1/queues/{name}"
 
 var (
-	delayParam    = param{"delay", "delay before the item becomes available, such as 30s", stringSchema}
-	priorityParam = param{"priority", "from 0 (taken first) to 999; the default is 500", integerSchema}
-	keyParam      = param{"key", "de-duplication key; if the queue has it, nothing is added and the status is 200", stringSchema}
-	keepParam     = param{"keep", "how long the queue keeps the key once the item is due; the default is 5m", stringSchema}
+	delayParam    = param{"delay", "delay before the item becomes available, such as 30s", openapi.String}
+	priorityParam = param{"priority", "from 0 (taken first) to 999; the default is 500", openapi.Integer}
+	keyParam      = param{"key", "de-duplication key; if the queue has it, nothing is added and the status is 200", openapi.String}
+	keepParam     = param{"keep", "how long the queue keeps the key once the item is due; the default is 5m", openapi.String}
 )
 
 var queueRoutes = []route{

@@ -3,6 +3,8 @@ package gateway
 import (
 	"net/http"
 	"slices"
+
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 )
 
 // route is one method of one resource.
@@ -25,7 +27,7 @@ type route struct {
 // param is a query parameter.
 type param struct {
 	name, about string
-	schema      object
+	schema      openapi.Object
 }
 
 // response describes a successful response.
@@ -60,13 +62,13 @@ func routes() []route {
 var (
 	levelParams = []param{
 		{"level", "linearizable (default) reads the latest data; session reads this server's copy, which may lag; stale also works without a quorum and reports freshness in Coxswain-Up-To-Date", levelSchema},
-		{"at_least", "minimum zxid that the response must reflect", stringSchema},
+		{"at_least", "minimum zxid that the response must reflect", openapi.String},
 	}
-	levelSchema  = enum("linearizable", "session", "stale")
+	levelSchema  = openapi.Enum("linearizable", "session", "stale")
 	staleParam   = param{"level", "stale: read this server's copy, even without a quorum; any other level is linearizable", levelSchema}
-	followParam  = param{"follow", "stream the current state, then each change; rapid changes may be coalesced", booleanSchema}
-	versionParam = param{"version", "only if the node has this version", integerSchema}
-	parentsParam = param{"parents", "create missing parents", booleanSchema}
+	followParam  = param{"follow", "stream the current state, then each change; rapid changes may be coalesced", openapi.Boolean}
+	versionParam = param{"version", "only if the node has this version", openapi.Integer}
+	parentsParam = param{"parents", "create missing parents", openapi.Boolean}
 )
 
 // has reports whether the route has a parameter.

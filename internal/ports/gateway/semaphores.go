@@ -8,6 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -24,8 +25,8 @@ var semaphoreRoutes = []route{
 	{
 		method: "POST", path: semaphorePath, summary: "acquire permits for the session; without a ticket, adds a contender", session: true,
 		params: []param{
-			{"permits", "the total, which applies while the semaphore is in use; by default the stored total", integerSchema},
-			{"take", "permits to acquire (default 1)", integerSchema}, waitParam, ticketParam,
+			{"permits", "the total, which applies while the semaphore is in use; by default the stored total", openapi.Integer},
+			{"take", "permits to acquire (default 1)", openapi.Integer}, waitParam, ticketParam,
 		},
 		id: "acquirePermits", waitMayVary: true, answer: postSemaphore, guards: []string{keyHeader},
 		returns: []response{{http.StatusOK, mediaJSON, contenderJSON{}}, queuedResponse},

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -17,7 +18,7 @@ import (
 var serviceRoutes = []route{
 	{
 		method: "GET", path: "/v1/services", summary: "list the services that have instances",
-		params: []param{{"instances", "include each service's instances", booleanSchema}, staleParam},
+		params: []param{{"instances", "include each service's instances", openapi.Boolean}, staleParam},
 		id:     "listServices", answer: getServices,
 		returns: []response{{http.StatusOK, mediaJSON, servicesJSON{}}},
 	},
@@ -29,7 +30,7 @@ var serviceRoutes = []route{
 	},
 	{
 		method: "PUT", path: instancePath, summary: "register or update an instance for the lifetime of the session, or persistently", body: `{"address":"10.0.0.7:80","tags":["eu"],"metadata":{"weight":"10"},"check":{"http":"http://10.0.0.7:80/health","interval":"10s","timeout":"2s"}}; instead of http: "tcp":"10.0.0.7:80", or "ttl":"30s" for an instance that reports its health`,
-		params: []param{{"replace", "take over an instance registered by another session, for example after a restart", booleanSchema}, persistentParam},
+		params: []param{{"replace", "take over an instance registered by another session, for example after a restart", openapi.Boolean}, persistentParam},
 		id:     "registerInstance", answer: putInstance, guards: writeGuards, accepts: registrationJSON{},
 		returns: []response{{http.StatusOK, mediaJSON, registeredJSON{}}, {http.StatusCreated, mediaJSON, registeredJSON{}}},
 	},
@@ -47,9 +48,9 @@ var serviceRoutes = []route{
 }
 
 var (
-	persistentParam = param{"persistent", "the instance has no session and stays until it is deregistered; otherwise a session is required", booleanSchema}
-	passingParam    = param{"passing", "return only healthy instances", booleanSchema}
-	tagParam        = param{"tag", "return only instances with this tag", stringSchema}
+	persistentParam = param{"persistent", "the instance has no session and stays until it is deregistered; otherwise a session is required", openapi.Boolean}
+	passingParam    = param{"passing", "return only healthy instances", openapi.Boolean}
+	tagParam        = param{"tag", "return only instances with this tag", openapi.String}
 )
 
 const instancePath = "/v1/services/{name}/{id}"

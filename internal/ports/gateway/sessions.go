@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -15,7 +16,7 @@ import (
 var sessionRoutes = []route{
 	{
 		method: "GET", path: "/v1/sessions", summary: "list the cluster's sessions, oldest first",
-		params: []param{limitParam, {"after", "pagination cursor: the next field of the previous page", stringSchema}, staleParam},
+		params: []param{limitParam, {"after", "pagination cursor: the next field of the previous page", openapi.String}, staleParam},
 		id:     "listSessions", answer: getSessions,
 		returns: []response{{http.StatusOK, mediaJSON, sessionsJSON{}}},
 	},

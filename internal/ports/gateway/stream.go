@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
@@ -124,7 +125,7 @@ func (s *stream) end() {
 }
 
 // sinceParam is the position from which a stream resumes.
-var sinceParam = param{"since", "start after this zxid or event ID; equivalent to Last-Event-ID", stringSchema}
+var sinceParam = param{"since", "start after this zxid or event ID; equivalent to Last-Event-ID", openapi.String}
 
 // since returns the position from which to resume a stream, and whether the request specifies one.
 func (r *request) since() (client.Zxid, bool, error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -23,8 +24,8 @@ import (
 const newTicket = "new"
 
 var (
-	ticketParam = param{"ticket", "new adds a contender, which stays queued if the wait ends (202); pass its ticket to keep waiting", stringSchema}
-	leaveParam  = param{"ticket", "the contender to release or withdraw", stringSchema}
+	ticketParam = param{"ticket", "new adds a contender, which stays queued if the wait ends (202); pass its ticket to keep waiting", openapi.String}
+	leaveParam  = param{"ticket", "the contender to release or withdraw", openapi.String}
 )
 
 // contenderJSON is the response for a ticket that has been granted (status 200) or is still queued

@@ -6,14 +6,15 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 )
 
 var tokenRoutes = []route{{
 	method: "POST", path: "/v1/token", summary: "rotate the caller's token and return its new secret",
 	params: []param{
-		{"name", "token to rotate; by default the one in the Authorization header", stringSchema},
-		{"lifetime", "validity of the new secret (default and maximum 2160h)", stringSchema},
-		{"grace", "remaining validity of the previous secret (default 1h)", stringSchema},
+		{"name", "token to rotate; by default the one in the Authorization header", openapi.String},
+		{"lifetime", "validity of the new secret (default and maximum 2160h)", openapi.String},
+		{"grace", "remaining validity of the previous secret (default 1h)", openapi.String},
 	},
 	id: "rotateToken", answer: postToken,
 	returns: []response{{http.StatusOK, mediaJSON, tokenJSON{}}},

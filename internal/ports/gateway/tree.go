@@ -7,12 +7,13 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
 
 var treeRoutes = []route{{
 	method: "GET", path: "/v1/tree/{path...}", summary: "list a subtree; all pages come from one snapshot",
-	params: []param{limitParam, {"after", "pagination cursor: the next field of the previous page", stringSchema}, {"data", "include values", booleanSchema}, staleParam},
+	params: []param{limitParam, {"after", "pagination cursor: the next field of the previous page", openapi.String}, {"data", "include values", openapi.Boolean}, staleParam},
 	id:     "listTree", answer: getTree,
 	returns: []response{{http.StatusOK, mediaJSON, treeJSON{}}},
 }}

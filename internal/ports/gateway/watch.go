@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
+	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -17,8 +18,8 @@ import (
 var watchRoutes = []route{{
 	method: "GET", path: "/v1/watch/{path...}", summary: "stream changes to a node, which need not exist",
 	params: []param{
-		{"recursive", "include the whole subtree", booleanSchema}, {"data", "include the new value and stat in each event", booleanSchema},
-		{"skip_unreadable", "omit changes to unreadable nodes instead of sending a gap", booleanSchema}, sinceParam,
+		{"recursive", "include the whole subtree", openapi.Boolean}, {"data", "include the new value and stat in each event", openapi.Boolean},
+		{"skip_unreadable", "omit changes to unreadable nodes instead of sending a gap", openapi.Boolean}, sinceParam,
 	},
 	id: "watch", answer: getWatch,
 	returns: []response{{http.StatusOK, mediaEvents, eventJSON{}}},
