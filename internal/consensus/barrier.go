@@ -287,6 +287,7 @@ func (b *barrier) firstTimeout() time.Duration {
 func (b *barrier) tryReadIndex(askedIn *view, limit time.Duration, earlier *lateReads) (bool, error) {
 	b.stats.barrierRounds.Inc()
 	var outcome chan dragonboat.RequestResult
+	lost := b.losses.next()
 	request, err := b.raft.readIndex(requestLifetime)
 	if err == nil {
 		outcome = request.AppliedC()
@@ -313,6 +314,9 @@ func (b *barrier) tryReadIndex(askedIn *view, limit time.Duration, earlier *late
 		earlier.add(outcome)
 		return false, nil
 	case <-askedIn.changed:
+		earlier.add(outcome)
+		return false, nil
+	case <-lost:
 		earlier.add(outcome)
 		return false, nil
 	case <-b.closing:

@@ -24,6 +24,7 @@ type env struct {
 	ctx        context.Context // canceled when Close begins
 
 	raft    raftHost
+	losses  losses
 	ready   atomic.Bool   // a read barrier has completed, so the log has been replayed
 	applied atomic.Uint64 // log index that the machine has reached
 }

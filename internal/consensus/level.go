@@ -22,12 +22,24 @@ func (l *Log) admit(from, level uint64) error {
 	mark, accept := levels.Receive(level)
 	switch {
 	case accept:
-		return l.dir.mark(mark)
+		return l.mark(mark)
 	case level > levels.Newest:
 		return fmt.Errorf("server %d has feature level %d, and this release supports levels up to %d: upgrade this server", from, level, levels.Newest)
 	}
 	return fmt.Errorf("server %d does not report feature level %d of this cluster: if it runs an older release, start it with release %s or a later one",
 		from, levels.State, l.cfg.Release)
+}
+
+// mark raises the feature level in the data directory to at least level.
+func (l *Log) mark(level uint64) error {
+	if level <= l.dir.level.Load() {
+		return nil
+	}
+	if err := l.dir.mark(level); err != nil {
+		return err
+	}
+	l.losses.note()
+	return nil
 }
 
 // Starts returns how often a server has been started in the data directory, including this time.
@@ -156,5 +168,5 @@ func (l *Log) prepareLevel(ctx context.Context, level uint64, needsAll bool) err
 	if supporters <= len(roster.voters)/2 {
 		return &Refusal{Reason: ReasonQuorum, Detail: fmt.Sprintf("only %d of %d voters respond", supporters, len(roster.voters))}
 	}
-	return l.dir.mark(level)
+	return l.mark(level)
 }

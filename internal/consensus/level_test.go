@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/coxswain-io/coxswain/internal/consensus/disk"
 )
@@ -105,6 +107,37 @@ func TestEveryDirectoryIsMarkedBeforeTheLevelRises(t *testing.T) {
 		old.cfg.NewestLevel = 1
 		refusedFor(t, old.open(), ReasonLevel, "feature level 2", "levels up to 1", "run release v2 or a later one")
 	})
+}
+
+// A leader that has applied a level discards messages from followers that have not heard of it yet.
+func TestRaiseDelaysNoRequestInFlight(t *testing.T) {
+	for name, request := range map[string]func(*testing.T, *node){
+		"write": func(t *testing.T, n *node) { submit(t, n, "write") },
+		"read":  func(t *testing.T, n *node) { barrierOn(t, n) },
+	} {
+		runVirtually(t, name, func(t *testing.T) {
+			nodes := clusterKnowing(t, 2, 2, 2)
+			leader := leaderOf(t, nodes)
+			follower := nodes[leader.cfg.ReplicaID%3]
+			submit(t, follower, "before")
+			synctest.Wait()
+
+			leader.machine.mu.Lock()
+			leader.machine.seen["raise"] = true
+			leader.machine.mu.Unlock()
+			go func() {
+				synctest.Wait() // until the leader has discarded the request
+				if err := leader.log.mark(2); err != nil {
+					t.Error(err)
+				}
+			}()
+			began := time.Now()
+			request(t, follower)
+			if took := time.Since(began); took >= electionTicks*tickDefault {
+				t.Errorf("the request took %v", took)
+			}
+		})
+	}
 }
 
 func TestOnlyServersThatKnowTheLevelJoin(t *testing.T) {

@@ -68,7 +68,7 @@ type submission struct {
 
 	// The remaining fields describe the latest copy.
 	applied    <-chan struct{}
-	loaded     <-chan struct{} // closed when this replica next loads a snapshot
+	lost       <-chan struct{} // see losses
 	sentIn     *view
 	handedOver bool
 	request    *dragonboat.RequestState
@@ -107,7 +107,7 @@ func (s *submission) Send() {
 	if first || s.pipelined {
 		s.applied = s.submissions.await(s.seq)
 	}
-	s.loaded = s.submissions.nextLoad()
+	s.lost = s.losses.next()
 	s.sentIn, s.request = s.leadership.view(), nil
 	s.handedOver = first && s.handOver(s.via, s.sentIn, s.entry, s.pipelined)
 	if s.sentIn.leader == 0 {
@@ -156,7 +156,7 @@ func (s *submission) awaitCopy(ctx context.Context) (err error) {
 	// The timeout starts now rather than at Send, because the copy may have queued behind others.
 	attempt, cancel := context.WithTimeout(ctx, s.pacer.commitTimeout(len(s.entry), s.timeouts))
 	defer cancel()
-	if s.done, err = s.awaitApplied(attempt, s.applied, s.loaded, s.request, s.sentIn); err != context.DeadlineExceeded {
+	if s.done, err = s.awaitApplied(attempt, s.applied, s.lost, s.request, s.sentIn); err != context.DeadlineExceeded {
 		return err
 	}
 	if s.request != nil && s.sentIn == s.leadership.view() {
@@ -175,7 +175,7 @@ func (s *submission) awaitHandedOver(ctx context.Context) (bool, error) {
 		return true, nil
 	case <-s.sentIn.changed:
 		return false, nil
-	case <-s.loaded:
+	case <-s.lost:
 		return false, nil
 	case <-late.C:
 		s.via.Lost(s.sentIn.leader)

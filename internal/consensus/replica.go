@@ -116,7 +116,7 @@ func (r *replica) RecoverFromSnapshot(reader io.Reader, _ []statemachine.Snapsho
 	err := r.recover(reader)
 	if err == nil {
 		r.log.snapshots.measure(time.Since(began))
-		r.log.submitter.submissions.noteLoad()
+		r.log.losses.note()
 		return nil
 	}
 	select {

@@ -17,9 +17,8 @@ type submissions struct {
 	last  atomic.Uint64
 	large atomic.Int32 // number of open submissions that exceed [pack.EntryBytesMax]
 
-	mu     sync.Mutex
-	open   map[uint64]openSubmission
-	loaded chan struct{} // see nextLoad; may be nil
+	mu   sync.Mutex
+	open map[uint64]openSubmission
 }
 
 type openSubmission struct {
@@ -71,27 +70,6 @@ func (s *submissions) applied(seq uint64) {
 	if e := s.open[seq]; e.applied != nil {
 		close(e.applied)
 		s.open[seq] = openSubmission{resent: e.resent}
-	}
-}
-
-// nextLoad returns a channel that closes when the machine next loads a snapshot. An entry that
-// arrives as part of a snapshot never passes through Apply here, so a submission that waits for it
-// must send another copy.
-func (s *submissions) nextLoad() <-chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.loaded == nil {
-		s.loaded = make(chan struct{})
-	}
-	return s.loaded
-}
-
-func (s *submissions) noteLoad() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.loaded != nil {
-		close(s.loaded)
-		s.loaded = nil
 	}
 }
 
@@ -203,7 +181,7 @@ func (s *submitter) proposePack(entry []byte) {
 
 // awaitApplied returns true when the submission has been applied, false when it should be proposed
 // again. request is nil if there was no leader, or Dragonboat rejected the proposal.
-func (s *submitter) awaitApplied(ctx context.Context, applied, loaded <-chan struct{}, request *dragonboat.RequestState, sentIn *view) (bool, error) {
+func (s *submitter) awaitApplied(ctx context.Context, applied, lost <-chan struct{}, request *dragonboat.RequestState, sentIn *view) (bool, error) {
 	proposal := NewProposal(sentIn.leader, sentIn.term, request != nil)
 	var outcome chan dragonboat.RequestResult
 	if request != nil {
@@ -230,7 +208,7 @@ func (s *submitter) awaitApplied(ctx context.Context, applied, loaded <-chan str
 			}
 		case <-now.changed:
 			now = s.leadership.view()
-		case <-loaded:
+		case <-lost:
 			return false, nil
 		case <-rested:
 			proposal.Rested()
