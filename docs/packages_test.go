@@ -80,6 +80,7 @@ func TestManPagesMatchHelp(t *testing.T) {
 	// In help, this matches a line of a command list, and a flag at the start of its description.
 	listed := regexp.MustCompile(`(?m)^ {2,3}([a-z][A-Za-z-]+)  +[a-z]`)
 	flag := regexp.MustCompile(`(?m)^ {2,6}(?:-\w+, )?(--[a-z-]+)`)
+	subcommandList := regexp.MustCompile(`\n(COMMANDS|Subcommands .*):\n(.+\n)+`)
 	for program, commands := range map[string]string{
 		"cox":      output(programs+"/cox", "help", "all"),
 		"coxswain": output(programs+"/coxswain", "help"),
@@ -105,7 +106,7 @@ func TestManPagesMatchHelp(t *testing.T) {
 					t.Errorf("%s.1 lacks %s of %s", program, m[1], name)
 				}
 			}
-			_, subcommands, _ := strings.Cut(help, "\nCOMMANDS:\n")
+			subcommands := subcommandList.FindString(help)
 			for _, m := range listed.FindAllStringSubmatch(subcommands, -1) {
 				pending = append(pending, name+" "+m[1])
 			}

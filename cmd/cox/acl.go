@@ -8,16 +8,23 @@ import (
 
 func aclVerb() *verb {
 	return &verb{
-		Syntax:  parse.Syntax{Name: "acl", Args: "check [USER] VERB PATH", ArgsMin: 3, ArgsMax: 4},
-		actions: []string{"check"}, asks: true, group: "Access",
+		Syntax:  parse.Syntax{Name: "acl"},
+		group:   "Access",
 		summary: "check a user's permissions and explain the result",
-		details: `VERB is read, write, create or delete (children of PATH), admin (change the ACL), or all. USER
+		details: `getAcl prints a node's ACL, and setAcl changes it.
+
+  acl check write /app`,
+		subcommands: []*verb{{
+			Syntax:  parse.Syntax{Name: "check", Args: "[USER] VERB PATH", ArgsMax: 3},
+			summary: "report whether a user has a permission, and why",
+			details: `VERB is read, write, create or delete (children of PATH), admin (change the ACL), or all. USER
 defaults to you; only administrators can check other users. Exits with status 1 if a permission is
 denied and 2 on error.
 
   acl check write /app
   acl check bob all /app`,
-		run: runACL, readOnly: always,
+			run: runACLCheck, readOnly: always, asks: true,
+		}},
 	}
 }
 
@@ -40,11 +47,11 @@ func (r *permissionRecord) PrintText(o *render.Output) {
 // permissions lists the permissions that acl check accepts, in cdrwa order.
 var permissions = []access.Perms{access.Create, access.Delete, access.Read, access.Write, access.Admin}
 
-func runACL(c *call) error {
-	if c.Args[0] != "check" {
-		return c.Misuse("unknown acl subcommand %q; use acl check, getAcl or setAcl", c.Args[0])
+func runACLCheck(c *call) error {
+	if len(c.Args) < 2 {
+		return c.Misuse("acl check needs a VERB and a PATH")
 	}
-	user, rest := "", c.Args[1:]
+	user, rest := "", c.Args
 	if len(rest) == 3 {
 		user, rest = rest[0], rest[1:]
 	}

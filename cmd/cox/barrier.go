@@ -13,11 +13,8 @@ import (
 
 func barrierVerb() *verb {
 	return &verb{
-		Syntax: parse.Syntax{
-			Name: "barrier", Args: "raise|wait|lift NAME", ArgsMin: 2, ArgsMax: 2, Paths: 2,
-			Options: []parse.Option{waitOption},
-		},
-		timeoutPerRequest: true, actions: []string{"raise", "wait", "lift"}, group: "Coordination",
+		Syntax:            parse.Syntax{Name: "barrier"},
+		timeoutPerRequest: true, group: "Coordination",
 		summary: "block other clients until a barrier is lifted",
 		details: `raise and lift are idempotent, and wait returns immediately if the barrier is not raised. A barrier
 has no owner and stays raised until it is lifted. It is stored as an empty node, so raise and lift
@@ -26,7 +23,22 @@ reject nodes with data or children. A relative NAME is resolved under /barriers.
   barrier raise migration
   cox barrier wait migration && ./worker
   barrier lift migration`,
-		run: runBarrier,
+		subcommands: []*verb{{
+			Syntax:  parse.Syntax{Name: "raise", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			summary: "make clients wait at the barrier",
+			run:     onBarrier("raise", (*call).raiseBarrier),
+		}, {
+			Syntax: parse.Syntax{
+				Name: "wait", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+				Options: []parse.Option{waitOption},
+			},
+			summary: "wait until the barrier is lifted",
+			run:     onBarrier("wait", (*call).awaitBarrier),
+		}, {
+			Syntax:  parse.Syntax{Name: "lift", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			summary: "let the waiting clients continue",
+			run:     onBarrier("lift", (*call).liftBarrier),
+		}},
 	}
 }
 
@@ -46,37 +58,23 @@ func (r *barrierRecord) PrintText(o *render.Output) {
 	}
 }
 
-func runBarrier(c *call) error {
-	action := c.Args[0]
-	path, err := c.pathOf(c.Args[1], "/barriers")
-	switch {
-	case err != nil:
-		return err
-	case action != "raise" && action != "wait" && action != "lift":
-		return c.Misuse("barrier subcommand must be raise, wait or lift, not %q", action)
-	case action != "wait" && c.Has(waitOption.Long):
-		return c.Misuse("--wait applies only to barrier wait")
-	}
-	ctx, cancel, err := c.waitContext()
-	if err != nil {
-		return err
-	}
-	defer cancel()
-	cl, err := c.clientWithin(ctx)
-	if err != nil {
-		return err
-	}
-	if action == "wait" {
-		err = c.awaitBarrier(ctx, cl, path)
-	} else {
-		ctx, cancel := c.requestContext()
+// onBarrier returns the run function of a subcommand. The context that do receives ends with --wait.
+func onBarrier(action string, do func(c *call, ctx context.Context, cl *client.Client, path string) error) func(*call) error {
+	return under("/barriers", func(c *call, path string) error {
+		ctx, cancel, err := c.waitContext()
+		if err != nil {
+			return err
+		}
 		defer cancel()
-		err = setBarrier(ctx, cl, path, action)
-	}
-	if err != nil {
-		return err
-	}
-	return c.print(&barrierRecord{path, action == "raise", action})
+		cl, err := c.clientWithin(ctx)
+		if err != nil {
+			return err
+		}
+		if err := do(c, ctx, cl, path); err != nil {
+			return err
+		}
+		return c.print(&barrierRecord{path, action == "raise", action})
+	})
 }
 
 // awaitBarrier waits until the barrier is lifted. After a timeout it checks the barrier once more,
@@ -100,20 +98,23 @@ func (c *call) awaitBarrier(ctx context.Context, cl *client.Client, path string)
 	return nil
 }
 
-// setBarrier raises or lifts a barrier. It fails if the node is not a barrier.
-func setBarrier(ctx context.Context, cl *client.Client, path, action string) error {
-	barrier := recipes.NewBarrier(cl, path)
-	if action == "raise" {
-		// Raising before the check is safe, because Raise leaves an existing node unchanged.
-		if err := barrier.Raise(ctx); err != nil {
-			return err
-		}
-		return checkBarrier(ctx, cl, path)
+func (c *call) raiseBarrier(ctx context.Context, cl *client.Client, path string) error {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	// Raising before the check is safe, because Raise leaves an existing node unchanged.
+	if err := recipes.NewBarrier(cl, path).Raise(ctx); err != nil {
+		return err
 	}
+	return checkBarrier(ctx, cl, path)
+}
+
+func (c *call) liftBarrier(ctx context.Context, cl *client.Client, path string) error {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
 	if err := checkBarrier(ctx, cl, path); err != nil {
 		return err
 	}
-	err := barrier.Lift(ctx)
+	err := recipes.NewBarrier(cl, path).Lift(ctx)
 	// ErrNotEmpty means that the node gained a child after the check above. Check again, so that
 	// the error says that it is not a barrier.
 	if errors.Is(err, client.ErrNotEmpty) {

@@ -52,6 +52,9 @@ func (s *shell) newCall(v *verb, words []parse.Word) (*call, error) {
 	if err != nil {
 		return nil, err
 	}
+	if v.run == nil {
+		return nil, v.Misuse("%s needs a subcommand: %s", v.Name, parse.Enumerate(v.subcommandNames(), "or"))
+	}
 	c := &call{Command: command, verb: v, words: operations, timeout: s.timeout, shell: s, out: s.out}
 	if s.stale && v.readOnly != nil && v.readOnly(c) {
 		c.SetStale()

@@ -9,7 +9,7 @@ import (
 func completionVerb() *verb {
 	return &verb{
 		Syntax:  parse.Syntax{Name: "completion", Args: "bash|zsh|fish", ArgsMin: 1, ArgsMax: 2},
-		actions: []string{"bash", "zsh", "fish"}, timeoutPerRequest: true, group: "Help",
+		choices: []string{"bash", "zsh", "fish"}, timeoutPerRequest: true, group: "Help",
 		summary: "print a shell completion script",
 		details: `Load the script from your shell's startup file. Paths are completed from the servers given on the
 command line or in COXSWAIN_SERVERS.

@@ -16,32 +16,70 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
+var (
+	commentOption = parse.Setting("m", "comment", "TEXT", "comment to store with the version")
+	ifZxidOption  = parse.Setting("", "if-zxid", "ZXID", "require that this transaction wrote the current value; 0 requires no value")
+)
+
 func configVerb() *verb {
 	return &verb{
-		Syntax: parse.Syntax{
-			Name: "config", Args: "get|set|history|rollback|watch|list|delete [NAME] [VALUE|VERSION]", ArgsMin: 1, ArgsMax: 3, Paths: 2,
-			Options: []parse.Option{
-				parse.Setting("v", "version", "VERSION", "get: read this version instead of the latest"),
-				parse.Setting("m", "comment", "TEXT", "set, rollback: comment to store with the version"),
-				parse.Setting("", "if-zxid", "ZXID", "set, rollback, delete: require that this transaction wrote the current value; 0 requires no value"),
-				parse.DataFile,
-				usersOption,
-			},
-		},
-		timeoutPerRequest: true, actions: []string{"get", "set", "history", "rollback", "watch", "list", "delete"}, group: "Coordination",
+		Syntax:            parse.Syntax{Name: "config"},
+		timeoutPerRequest: true, group: "Coordination",
 		summary: "manage versioned JSON configuration",
-		details: `set stores a JSON value and retains the last 50 versions; use - as VALUE to read standard input.
-rollback saves an earlier value as a new version. history lists versions, newest first. watch prints
-the current value and every update until Ctrl-C. A relative NAME is resolved under /config.
-
-list shows the configurations under /config, or under NAME. delete removes a value and its history,
-but keeps nested configurations: deleting pay does not affect pay/limits.
+		details: `A relative NAME is resolved under /config.
 
   config set limits '{"rate": 100}' -m "for the sale"
   cox config get limits | jq .rate
   config history limits
   config rollback limits 7`,
-		run: runConfig, readOnly: actionIs("get", "history", "list"),
+		subcommands: []*verb{{
+			Syntax: parse.Syntax{
+				Name: "get", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+				Options: []parse.Option{parse.Setting("v", "version", "VERSION", "read this version instead of the latest")},
+			},
+			summary: "print the value",
+			run:     under(layout.ConfigRoot, (*call).configGet), readOnly: always,
+		}, {
+			Syntax: parse.Syntax{
+				Name: "set", Args: "NAME [VALUE]", ArgsMin: 1, ArgsMax: 2, Paths: 1,
+				Options: []parse.Option{commentOption, ifZxidOption, parse.DataFile},
+			},
+			summary: "store a JSON value as a new version",
+			details: `The last 50 versions are retained. Use - as VALUE to read standard input.
+
+  config set limits '{"rate": 100}' -m "for the sale"`,
+			run: under(layout.ConfigRoot, (*call).configSet),
+		}, {
+			Syntax: parse.Syntax{
+				Name: "history", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+				Options: []parse.Option{usersOption},
+			},
+			summary: "list the versions, newest first",
+			run:     under(layout.ConfigRoot, (*call).configHistory), readOnly: always,
+		}, {
+			Syntax: parse.Syntax{
+				Name: "rollback", Args: "NAME VERSION", ArgsMin: 2, ArgsMax: 2, Paths: 1,
+				Options: []parse.Option{commentOption, ifZxidOption},
+			},
+			summary: "save an earlier value as a new version",
+			run:     under(layout.ConfigRoot, (*call).configRollback),
+		}, {
+			Syntax:  parse.Syntax{Name: "watch", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			summary: "print the current value, and every update until Ctrl-C",
+			run:     under(layout.ConfigRoot, (*call).configWatch),
+		}, {
+			Syntax:  parse.Syntax{Name: "list", Args: "[NAME]", ArgsMax: 1, Paths: 1},
+			summary: "list the configurations under /config, or under NAME",
+			run:     under(layout.ConfigRoot, (*call).configList), readOnly: always,
+		}, {
+			Syntax: parse.Syntax{
+				Name: "delete", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+				Options: []parse.Option{ifZxidOption},
+			},
+			summary: "remove a value and its history",
+			details: `Nested configurations stay: deleting pay does not affect pay/limits.`,
+			run:     under(layout.ConfigRoot, (*call).configDelete),
+		}},
 	}
 }
 
@@ -93,54 +131,10 @@ func (r *configHistoryRecord) PrintText(o *render.Output) {
 	o.PrintTable("", rows)
 }
 
-func runConfig(c *call) error {
-	action := c.Args[0]
-	path, err := c.recipePath(layout.ConfigRoot)
+func (c *call) configOptions() (options []recipes.ConfigSetOption, _ error) {
+	z, guarded, err := c.Zxid(ifZxidOption.Long)
 	if err != nil {
-		return err
-	}
-	if len(c.Args) > 2 && action != "set" && action != "rollback" {
-		return c.Misuse("config %s takes a NAME only", parse.Escape(action))
-	}
-	options, err := c.configOptions(action)
-	if err != nil {
-		return err
-	}
-	switch action {
-	case "get":
-		return c.configGet(path)
-	case "set":
-		return c.configSet(path, options)
-	case "history":
-		return c.configHistory(path)
-	case "rollback":
-		return c.configRollback(path, options)
-	case "watch":
-		return c.configWatch(path)
-	case "list":
-		return c.configList(path)
-	case "delete":
-		return c.configDelete(path, options)
-	}
-	return c.Misuse("config subcommand must be get, set, history, rollback, watch, list or delete, not %q", action)
-}
-
-func (c *call) configOptions(action string) (options []recipes.ConfigSetOption, err error) {
-	writes := action == "set" || action == "rollback"
-	z, guarded, err := c.Zxid("if-zxid")
-	switch {
-	case err != nil:
 		return nil, err
-	case !writes && c.Has("comment"):
-		return nil, c.Misuse("--comment applies only to config set and rollback")
-	case !writes && action != "delete" && guarded:
-		return nil, c.Misuse("--if-zxid applies only to config set, rollback and delete")
-	case action != "history" && c.Has(usersOption.Long):
-		return nil, c.Misuse("--users applies only to config history")
-	case action != "get" && c.Has("version"):
-		return nil, c.Misuse("-v applies only to config get")
-	case action != "set" && c.Has(parse.DataFile.Long):
-		return nil, c.Misuse("--data-file applies only to config set")
 	}
 	if guarded {
 		options = append(options, recipes.IfCurrent(z))
@@ -188,8 +182,12 @@ func (c *call) configGet(path string) error {
 	return c.print(newConfigRecord(path, "get", v))
 }
 
-func (c *call) configSet(path string, options []recipes.ConfigSetOption) error {
-	data, ok, err := c.data(2)
+func (c *call) configSet(path string) error {
+	options, err := c.configOptions()
+	if err != nil {
+		return err
+	}
+	data, ok, err := c.data(1)
 	switch {
 	case err != nil:
 		return err
@@ -231,10 +229,14 @@ func (c *call) configHistory(path string) error {
 	return c.print(r)
 }
 
-func (c *call) configRollback(path string, options []recipes.ConfigSetOption) error {
-	version, err := usertext.Int(c.Arg(2))
+func (c *call) configRollback(path string) error {
+	options, err := c.configOptions()
+	if err != nil {
+		return err
+	}
+	version, err := usertext.Int(c.Arg(1))
 	if err != nil || version < 1 {
-		return c.Misuse("config rollback takes the number of a version, as history lists them, not %q", c.Arg(2))
+		return c.Misuse("config rollback takes the number of a version, as history lists them, not %q", c.Arg(1))
 	}
 	config, _, err := c.config(path)
 	if err != nil {
@@ -249,7 +251,11 @@ func (c *call) configRollback(path string, options []recipes.ConfigSetOption) er
 	return c.print(newConfigRecord(path, "rollback", v))
 }
 
-func (c *call) configDelete(path string, options []recipes.ConfigSetOption) error {
+func (c *call) configDelete(path string) error {
+	options, err := c.configOptions()
+	if err != nil {
+		return err
+	}
 	config, _, err := c.config(path)
 	if err != nil {
 		return err

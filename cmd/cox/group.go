@@ -3,34 +3,46 @@ package main
 import (
 	"bytes"
 
-	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
+const groupsRoot = "/groups"
+
 func groupVerb() *verb {
 	return &verb{
-		Syntax: parse.Syntax{
-			Name: "group", Args: "join|list|watch NAME [MEMBER] [METADATA]", ArgsMin: 2, ArgsMax: 4, Program: true, Paths: 2,
-			Options: []parse.Option{sessionOption},
-		},
-		timeoutPerRequest: true, actions: []string{"join", "list", "watch"}, group: "Coordination",
+		Syntax:            parse.Syntax{Name: "group"},
+		timeoutPerRequest: true, group: "Coordination",
 		summary: "join, list or watch a group",
-		details: `join registers this process as MEMBER, or under a generated name, until PROGRAM exits or you press
-Ctrl-C. If another session holds the name, cox reports that on stderr and waits. If a single command
-loses its session, it rejoins with a new one and the program keeps running. The program is
-terminated only if the member's node is deleted. It receives COXSWAIN_MEMBER and COXSWAIN_SERVERS in
-its environment.
-
-list prints the members. watch also prints changes until Ctrl-C. A relative NAME is resolved under
-/groups.
+		details: `A relative NAME is resolved under /groups.
 
   cox group join web host-7 '{"port":8080}' -- ./server
   group list web
   cox group watch --json web`,
-		run: runGroup, readOnly: actionIs("list"),
+		subcommands: []*verb{{
+			Syntax: parse.Syntax{
+				Name: "join", Args: "NAME [MEMBER] [METADATA]", ArgsMin: 1, ArgsMax: 3, Paths: 1, Program: true,
+				Options: []parse.Option{sessionOption},
+			},
+			summary: "be a member until PROGRAM exits or you press Ctrl-C",
+			details: `Registers this process as MEMBER, or under a generated name. If another session holds the name, cox
+reports that on stderr and waits. If a single command loses its session, it rejoins with a new one
+and the program keeps running. The program is terminated only if the member's node is deleted. It
+receives COXSWAIN_MEMBER and COXSWAIN_SERVERS in its environment.
+
+  cox group join web host-7 '{"port":8080}' -- ./server`,
+			run: under(groupsRoot, (*call).joinGroup),
+		}, {
+			Syntax:  parse.Syntax{Name: "list", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			summary: "print the members",
+			run:     under(groupsRoot, (*call).listMembers), readOnly: always,
+		}, {
+			Syntax:  parse.Syntax{Name: "watch", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			summary: "print the members, and their changes until Ctrl-C",
+			run:     under(groupsRoot, (*call).watchMembers),
+		}},
 	}
 }
 
@@ -74,47 +86,22 @@ func (r *memberChangeRecord) PrintText(o *render.Output) {
 	o.Printf("\n")
 }
 
-func runGroup(c *call) error {
-	action := c.Args[0]
-	path, err := c.pathOf(c.Args[1], "/groups")
-	switch {
-	case err != nil:
-		return err
-	case action != "join" && action != "list" && action != "watch":
-		return c.Misuse("group subcommand must be join, list or watch, not %q", action)
-	case action != "join" && (len(c.Args) > 2 || c.Program != nil):
-		return c.Misuse("group %s takes a NAME only", action)
-	case action == "join":
-		return c.joinGroup(path)
-	}
-	connect := c.renewingClient
-	if action == "list" {
-		connect = c.client
-	}
-	cl, err := connect()
+func (c *call) listMembers(path string) error {
+	cl, err := c.client()
 	if err != nil {
 		return err
 	}
-	group := recipes.NewGroup(cl, path)
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	if action == "list" {
-		members, err := group.Members(ctx)
-		if err != nil {
-			return err
-		}
-		r := &membersRecord{path, []memberRecord{}}
-		for _, m := range members {
-			r.Members = append(r.Members, newMemberRecord(m))
-		}
-		return c.print(r)
-	}
-	members, err := group.Watch(ctx)
+	members, err := recipes.NewGroup(cl, path).Members(ctx)
 	if err != nil {
 		return err
 	}
-	defer members.Close()
-	return c.watchMembers(cl, members)
+	r := &membersRecord{path, []memberRecord{}}
+	for _, m := range members {
+		r.Members = append(r.Members, newMemberRecord(m))
+	}
+	return c.print(r)
 }
 
 func (c *call) joinGroup(path string) error {
@@ -125,12 +112,12 @@ func (c *call) joinGroup(path string) error {
 	if err != nil {
 		return err
 	}
-	if name := c.Arg(2); name != "" {
+	if name := c.Arg(1); name != "" {
 		if note := c.otherOwner(c.ctx, cl, nodepath.Join(path, name)); note != "" {
 			c.out.Note("%s", note)
 		}
 	}
-	m, err := recipes.NewGroup(cl, path).Join(c.ctx, c.Arg(2), []byte(c.Arg(3)))
+	m, err := recipes.NewGroup(cl, path).Join(c.ctx, c.Arg(1), []byte(c.Arg(2)))
 	if err != nil {
 		return err
 	}
@@ -148,7 +135,18 @@ type joinedRecord struct {
 func (r *joinedRecord) PrintText(o *render.Output) { o.Printf("Joined %s as %s\n", r.Path, r.Member) }
 
 // watchMembers prints the group's current members, and then every change until Ctrl-C.
-func (c *call) watchMembers(cl *client.Client, members *recipes.Members) error {
+func (c *call) watchMembers(path string) error {
+	cl, err := c.renewingClient()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	members, err := recipes.NewGroup(cl, path).Watch(ctx)
+	if err != nil {
+		return err
+	}
+	defer members.Close()
 	var before []recipes.Member
 	return c.follow(cl, "the watch", func() (<-chan struct{}, error) {
 		now, changed := members.Members()

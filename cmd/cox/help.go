@@ -15,14 +15,15 @@ const helpGroup = "Help"
 
 func helpVerb() *verb {
 	return &verb{
-		Syntax:  parse.Syntax{Name: "help", Args: "[COMMAND|all]", ArgsMax: 1},
+		Syntax:  parse.Syntax{Name: "help", Args: "[COMMAND [SUBCOMMAND]|all]", ArgsMax: 2},
 		aliases: []string{"?"}, group: "Help",
 		offline: true,
 		summary: "list the commands, or explain one",
 		details: `help all summarizes every command, the quoting rules and the exit statuses.
 
   help
-  help create`,
+  help create
+  help queue put`,
 		run: runHelp,
 	}
 }
@@ -38,13 +39,16 @@ func helpWidth(o *render.Output) int { return cmp.Or(o.Width(), render.WidthDefa
 
 func runHelp(c *call) error {
 	width := helpWidth(c.out)
-	switch c.Arg(0) {
+	switch strings.Join(c.Args, " ") {
 	case "":
 		return c.print(&helpRecord{overview(c.shell.verbs, width)})
 	case "all":
 		return c.print(&helpRecord{summaries(c.shell.verbs, width)})
 	}
 	v, err := c.shell.find(c.Args[0])
+	if err == nil && len(c.Args) > 1 {
+		v, err = v.subcommand(c.Args[1])
+	}
 	if err != nil {
 		return err
 	}
@@ -125,16 +129,34 @@ func (v *verb) explain(width int) string {
 	if len(v.aliases) > 0 {
 		fmt.Fprintf(&b, "  also: %s\n", strings.Join(v.aliases, ", "))
 	}
-	b.WriteString("\nOptions:\n")
-	for _, o := range v.documentedOptions() {
-		b.WriteString(explainOption(o, width))
+	if v.subcommands != nil {
+		fmt.Fprintf(&b, "\nSubcommands (help %s SUBCOMMAND for details):\n", v.Name)
+		for i, name := range v.subcommandNames() {
+			const column = 14
+			line := fmt.Sprintf("  %-*s%s", column-2, name, v.subcommands[i].summary)
+			b.WriteString(render.Wrap(line, width, strings.Repeat(" ", column)) + "\n")
+		}
 	}
-	fmt.Fprintf(&b, "\n%s\n", render.Reflow(v.details, width))
+	if options := v.documentedOptions(); options != nil {
+		b.WriteString("\nOptions:\n")
+		for _, o := range options {
+			b.WriteString(explainOption(o, width))
+		}
+	}
+	if v.details != "" {
+		fmt.Fprintf(&b, "\n%s\n", render.Reflow(v.details, width))
+	}
+	if parent, _, ok := strings.Cut(v.Name, " "); ok {
+		fmt.Fprintf(&b, "\nSee also: help %s\n", parent)
+	}
 	return b.String()
 }
 
 // documentedOptions returns the options as help describes them for v.
 func (v *verb) documentedOptions() []parse.Option {
+	if v.run == nil {
+		return nil
+	}
 	options := v.AllOptions()
 	for i, o := range options {
 		if o.Long == parse.Timeout.Long && v.timeoutPerRequest {

@@ -113,12 +113,12 @@ func TestJSONReferenceIsComplete(t *testing.T) {
 		if listed["cox "+v.Name] {
 			continue
 		}
-		if len(v.actions) == 0 {
+		if v.subcommands == nil {
 			t.Errorf("jsonTables lacks the command %s", v.Name)
 		}
-		for _, action := range v.actions {
-			if !listed["cox "+v.Name+" "+action] {
-				t.Errorf("jsonTables lacks the command %s %s", v.Name, action)
+		for _, sub := range v.subcommands {
+			if !listed["cox "+sub.Name] {
+				t.Errorf("jsonTables lacks the command %s", sub.Name)
 			}
 		}
 	}

@@ -135,7 +135,7 @@ func cmpzxid(ts *testscript.TestScript, neg bool, args []string) {
 func TestHelp(t *testing.T) {
 	verbs := allVerbs()
 	got := overview(verbs, render.WidthDefault) + "\n== cox help all\n\n" + summaries(verbs, render.WidthDefault)
-	for _, v := range verbs {
+	for _, v := range withSubcommands(verbs) {
 		got += "\n== cox help " + v.Name + "\n\n" + v.explain(render.WidthDefault)
 	}
 	for i, line := range strings.Split(got, "\n") {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -16,46 +15,86 @@ import (
 	"github.com/coxswain-io/coxswain/znode"
 )
 
+var (
+	fromOption    = parse.Setting("", "from", "ADDRESSES", "the source cluster's comma-separated HOST:PORT list")
+	maxWaitOption = parse.Setting("", "max-wait", "DURATION", "the longest session timeout or lease TTL to wait for (default 1m)")
+
+	sourceLoginOptions = []parse.Option{
+		parse.Setting("", "from-ca", "FILE", "use TLS and verify the source with this PEM CA"),
+		parse.Setting("", "from-cert", "FILE", "client certificate for the source"),
+		parse.Setting("", "from-key", "FILE", "private key for --from-cert"),
+		parse.Setting("", "from-user", "NAME", "log in to the source"),
+		parse.Setting("", "from-password-file", "FILE", "the password of --from-user"),
+		parse.Setting("", "from-token-file", "FILE", "log in to the source with a token"),
+		parse.Flag("", "from-insecure-login", "allow sending credentials to the source without TLS"),
+	}
+)
+
+// sourceOptions returns the --from options, followed by others.
+func sourceOptions(others ...parse.Option) []parse.Option {
+	return slices.Concat([]parse.Option{
+		fromOption,
+		parse.Setting("", "from-path", "PATH", "the subtree in the source (default PATH)"),
+		parse.Setting("", "from-namespace", "NAME", "the source's namespace (default --namespace; / for none)"),
+	}, sourceLoginOptions, others)
+}
+
 func mirrorVerb() *verb {
 	return &verb{
-		Syntax: parse.Syntax{
-			Name: "mirror", Args: "run|status|switch|promote|reset|forget [PATH]", ArgsMin: 1, ArgsMax: 2, Paths: 2,
-			Options: []parse.Option{
-				parse.Setting("", "from", "ADDRESSES", "run, switch, promote, reset: the source cluster's comma-separated HOST:PORT list"),
-				parse.Setting("", "from-path", "PATH", "the subtree in the source (default PATH)"),
-				parse.Setting("", "from-namespace", "NAME", "the source's namespace (default --namespace; / for none)"),
-				parse.Setting("", "from-ca", "FILE", "use TLS and verify the source with this PEM CA"),
-				parse.Setting("", "from-cert", "FILE", "client certificate for the source"),
-				parse.Setting("", "from-key", "FILE", "private key for --from-cert"),
-				parse.Setting("", "from-user", "NAME", "log in to the source"),
-				parse.Setting("", "from-password-file", "FILE", "the password of --from-user"),
-				parse.Setting("", "from-token-file", "FILE", "log in to the source with a token"),
-				parse.Flag("", "from-insecure-login", "allow sending credentials to the source without TLS"),
-				parse.Setting("", "max-lag", "DURATION", "status: exit with status 1 unless every standby is following within this lag"),
-				parse.Setting("", "sequence-gap", "N", "promote: versions and sequence numbers to skip (default: 1000000 sequence numbers only)"),
-				parse.Flag("", "access", "run: keep users, roles, quotas and namespaces equal to the source's"),
-				parse.Flag("", "both-ways", "run: copy in the other direction once the source is the standby"),
-				parse.Setting("", "max-wait", "DURATION", "switch, promote: the longest session timeout or lease TTL to wait for (default 1m)"),
-				parse.Flag("", "rehearsal", "promote: leave the source writable, so that both clusters accept writes"),
-				parse.Flag("", "discard-failover", "reset: also replace a subtree that was promoted in a failover"),
-				parse.Flag("", "undo", "switch: make the source the writable cluster again"),
-				parse.Flag("", "force", "switch: ignore longer timeouts and pending revocations; promote: use this copy as it is; reset: replace the nodes at PATH; forget: also a failover"),
-			},
-		},
-		timeoutPerRequest: true, actions: []string{"run", "status", "switch", "promote", "reset", "forget"}, group: "Trees",
+		Syntax:            parse.Syntax{Name: "mirror"},
+		timeoutPerRequest: true, group: "Trees",
 		summary: "keep a subtree in step with another cluster",
 		details: `cox connects to the standby cluster as usual, and to the source with the --from options. No
-credentials are shared between the two.
+credentials are shared between the two. End a rehearsal with reset --force in the promoted cluster.
 
-run copies the source to the empty subtree at PATH, then follows it. The subtree is read-only until
-it is promoted. Ephemeral nodes are not copied. Leave run running after a promotion, because it
-completes a failover. status shows the lag and any rejected writes.
-
-switch exchanges the roles without losing a write: it makes the source read-only, waits until its
-locks are released or have expired, promotes the standby, and makes the source a standby. Repeat it
-after an interruption, or add --undo.
-
-promote --from is for a lost source. It makes the subtree writable, with fences above the source's,
+  cox -s standby:7181 mirror run /app --from a:7181,b:7181,c:7181 --both-ways
+  cox -s standby:7181 mirror status --max-lag 10s
+  cox -s standby:7181 mirror switch /app --from a:7181,b:7181,c:7181
+  cox -s standby:7181 mirror promote /app --from a:7181,b:7181,c:7181`,
+		subcommands: []*verb{{
+			Syntax: parse.Syntax{
+				Name: "run", Args: "PATH --from ADDRESSES", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+				Options: sourceOptions(
+					parse.Flag("", "access", "keep users, roles, quotas and namespaces equal to the source's"),
+					parse.Flag("", "both-ways", "copy in the other direction once the source is the standby"),
+				),
+			},
+			summary: "copy the source to the empty subtree at PATH, then follow it",
+			details: `The subtree is read-only until it is promoted. Ephemeral nodes are not copied. Leave the command
+running after a promotion, because it completes a failover.`,
+			run: onMirror((*call).runMirror),
+		}, {
+			Syntax: parse.Syntax{
+				Name: "status", Args: "[PATH]", ArgsMax: 1, Paths: 1,
+				Options: []parse.Option{parse.Setting("", "max-lag", "DURATION", "exit with status 1 unless every standby is following within this lag")},
+			},
+			summary: "show the lag and any rejected writes",
+			run:     onMirror((*call).showMirrors), readOnly: always,
+		}, {
+			Syntax: parse.Syntax{
+				Name: "switch", Args: "PATH --from ADDRESSES", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+				Options: sourceOptions(
+					maxWaitOption,
+					parse.Flag("", "undo", "make the source the writable cluster again"),
+					parse.Flag("", "force", "ignore longer timeouts and pending revocations"),
+				),
+			},
+			summary: "exchange the roles of source and standby without losing a write",
+			details: `Makes the source read-only, waits until its locks are released or have expired, promotes the
+standby, and makes the source a standby. Repeat it after an interruption, or add --undo.`,
+			run: onMirror((*call).runSwitch),
+		}, {
+			Syntax: parse.Syntax{
+				Name: "promote", Args: "PATH --from ADDRESSES|--rehearsal", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+				Options: sourceOptions(
+					parse.Setting("", "sequence-gap", "N", "versions and sequence numbers to skip (default: 1000000 sequence numbers only)"),
+					maxWaitOption,
+					parse.Flag("", "rehearsal", "leave the source writable, so that both clusters accept writes"),
+					parse.Flag("", "force", "use this copy as it is"),
+				),
+			},
+			summary: "make the standby writable",
+			details: `promote --from is for a lost source. It makes the subtree writable, with fences above the source's,
 and records the failover. run then makes the source read-only as soon as it responds. That needs all
 permissions on the subtree in the source. Otherwise, repeat promote --from when the source returns.
 
@@ -64,70 +103,67 @@ writes. End a rehearsal with reset --force in the promoted cluster.
 
 If the source responds, promote --from switches over instead, but it refuses to copy changes that a
 stopped mirror has left behind. promote --force never copies anything, so use it after a mistake in
-the source. The unmirrored writes stay in the source. It does not wait for the source's locks either,
-so their holders may overlap with new ones.
-
-reset --force turns a subtree that has data, was promoted or follows another source into a new
-standby, and discards every write that the source lacks. After a failover, it also needs
---discard-failover. forget removes the record of a promoted mirror, which stops run unless it has
---both-ways.
-
-  cox -s standby:7181 mirror run /app --from a:7181,b:7181,c:7181 --both-ways
-  cox -s standby:7181 mirror status --max-lag 10s
-  cox -s standby:7181 mirror switch /app --from a:7181,b:7181,c:7181
-  cox -s standby:7181 mirror promote /app --from a:7181,b:7181,c:7181`,
-		run: runMirror, readOnly: actionIs("status"),
+the source. The unmirrored writes stay in the source. It does not wait for the source's locks
+either, so their holders may overlap with new ones.`,
+			run: onMirror((*call).promoteMirror),
+		}, {
+			Syntax: parse.Syntax{
+				Name: "reset", Args: "PATH --from ADDRESSES --force", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+				Options: sourceOptions(
+					parse.Flag("", "discard-failover", "also replace a subtree that was promoted in a failover"),
+					parse.Flag("", "force", "replace the nodes at PATH"),
+				),
+			},
+			summary: "turn a subtree into a new standby",
+			details: `Use it for a subtree that has data, was promoted or follows another source. It discards every write
+that the source lacks. After a failover, it also needs --discard-failover.`,
+			run: onMirror((*call).resetMirror),
+		}, {
+			Syntax: parse.Syntax{
+				Name: "forget", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+				Options: []parse.Option{parse.Flag("", "force", "also forget a failover")},
+			},
+			summary: "remove the record of a promoted mirror",
+			details: `That stops mirror run, unless it has --both-ways.`,
+			run:     onMirror((*call).forgetMirror),
+		}},
 	}
 }
 
-// mirrorOptions lists the actions that accept each option. "from" stands for all --from-* options.
-var mirrorOptions = map[string][]string{
-	"from": {"run", "switch", "promote", "reset"}, "max-lag": {"status"}, "sequence-gap": {"promote"},
-	"access": {"run"}, "both-ways": {"run"}, "max-wait": {"switch", "promote"}, "undo": {"switch"},
-	"force": {"switch", "promote", "reset", "forget"}, "rehearsal": {"promote"}, "discard-failover": {"reset"},
+// onMirror returns the run function of a subcommand whose argument is a subtree, by default "/".
+func onMirror(run func(c *call, path string) error) func(*call) error {
+	return func(c *call) error {
+		path := "/"
+		if len(c.Args) > 0 {
+			path = c.Args[0]
+		}
+		if err := znode.ValidatePath(path); err != nil {
+			return c.Misuse("PATH %q: %s", path, err.Detail)
+		}
+		return run(c, path)
+	}
 }
 
-func runMirror(c *call) error {
-	action, path := c.Args[0], cmp.Or(c.Arg(1), "/")
-	if !slices.Contains(c.verb.actions, action) {
-		return c.Misuse("mirror subcommand must be run, status, switch, promote, reset or forget, not %q", action)
-	}
-	for _, o := range c.verb.Options {
-		name := o.Long
-		if strings.HasPrefix(name, "from-") {
-			name = "from"
-		}
-		if c.Has(o.Long) && !slices.Contains(mirrorOptions[name], action) {
-			return c.Misuse("--%s applies only to mirror %s", o.Long, enumerate(mirrorOptions[name]))
-		}
-	}
-	if action != "status" && c.Arg(1) == "" {
-		return c.Misuse("mirror %s: PATH is missing", action)
-	}
-	if err := znode.ValidatePath(path); err != nil {
-		return c.Misuse("PATH %q: %s", path, err.Detail)
-	}
-	switch action {
-	case "status":
-		return c.mirrorStatus(c.shell.wholePath(path))
-	case "promote":
-		return c.promoteMirror(path)
-	case "forget":
-		return c.forgetMirror(c.shell.wholePath(path))
-	}
-	m, err := c.newMirror(path)
+func (c *call) runMirror(path string) error {
+	m, err := c.newMirror(path, c.Has("access"))
 	if err != nil {
 		return err
 	}
 	c.warnOfOmittedKeyspaces(m)
-	switch {
-	case action == "switch":
-		return c.switchMirror(m)
-	case c.Has("both-ways"):
+	if c.Has("both-ways") {
 		return c.explainMirror(m.RunBothWays(c.ctx))
-	case action == "run":
-		return c.explainMirror(m.Run(c.ctx))
-	case !c.Has("force"):
+	}
+	return c.explainMirror(m.Run(c.ctx))
+}
+
+func (c *call) showMirrors(path string) error { return c.mirrorStatus(c.shell.wholePath(path)) }
+
+func (c *call) resetMirror(path string) error {
+	m, err := c.newMirror(path, true)
+	if err != nil {
+		return err
+	}
+	if !c.Has("force") {
 		return c.Misuse("mirror reset discards every write to %s that %s holds and %s lacks, and likewise changes to mirrored users; add --force to accept that loss",
 			parse.Quote(path), m.Target.Address, m.Source.Address)
 	}
@@ -136,15 +172,6 @@ func runMirror(c *call) error {
 		return c.explainMirror(err)
 	}
 	return c.mirrorStatus(m.Target.Path)
-}
-
-// enumerate joins words as in "a, b and c".
-func enumerate(words []string) string {
-	last := len(words) - 1
-	if last == 0 {
-		return words[0]
-	}
-	return strings.Join(words[:last], ", ") + " and " + words[last]
 }
 
 // explainMirror adds advice to the error of mirror run or reset.
@@ -173,7 +200,10 @@ func (c *call) explainMirror(err error) error {
 	return errors.New(err.Error())
 }
 
-func (c *call) newMirror(path string) (*mirror.Mirror, error) {
+// newMirror returns the mirror that the --from options describe. With copier, a mirror of whole
+// clusters can copy users and quotas. Only mirror run starts doing so; the other subcommands use the
+// copier if the mirror was set up with --access.
+func (c *call) newMirror(path string, copier bool) (*mirror.Mirror, error) {
 	source, err := c.mirrorSource()
 	if err != nil {
 		return nil, err
@@ -193,23 +223,21 @@ func (c *call) newMirror(path string) (*mirror.Mirror, error) {
 	switch whole := source.root == "" && c.shell.root == ""; {
 	case c.Has("access") && !whole:
 		return nil, c.Misuse("--access applies to whole clusters; remove the namespace, and the path from the server addresses")
-	case c.Has("access"), c.Args[0] != "run" && whole:
-		// Actions other than run have no --access option, so always provide the copier. They use it
-		// to copy users and quotas only if the mirror was set up to do so.
+	case copier && whole:
 		m.Access = accessMirror{c, m.Notify}
 	}
 	return m, nil
 }
 
 func (c *call) hasSourceOption() bool {
-	return slices.ContainsFunc(c.verb.Options, func(o parse.Option) bool { return strings.HasPrefix(o.Long, "from") && c.Has(o.Long) })
+	return slices.ContainsFunc(sourceOptions(), func(o parse.Option) bool { return c.Has(o.Long) })
 }
 
 // mirrorSource returns a shell for the source cluster, configured by the --from options.
 func (c *call) mirrorSource() (_ *shell, err error) {
 	from := func(option string) string { return c.Values["from-"+option] }
 	if c.Values["from"] == "" {
-		return nil, c.Misuse("mirror %s needs --from HOST:PORT, the source cluster", c.Args[0])
+		return nil, c.Misuse("%s needs --from HOST:PORT, the source cluster", c.Name())
 	}
 	s := &shell{in: c.shell.in, out: c.out, caFile: from("ca"), patient: c.shell.patient}
 	if s.servers, s.root, err = parse.Servers(c.Values["from"]); err != nil {

@@ -22,7 +22,7 @@ const keyspacesPerRead = 100
 // because the source may be down at the start.
 func (c *call) warnOfOmittedKeyspaces(m *mirror.Mirror) {
 	path := m.Source.Path
-	if c.Args[0] != "run" || !nodepath.Within(path, keyspace.Root("")) {
+	if !nodepath.Within(path, keyspace.Root("")) {
 		return
 	}
 	if nodepath.Within(path, keyspace.At(keyspace.Root("")).Keys) {

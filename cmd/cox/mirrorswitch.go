@@ -21,6 +21,14 @@ const (
 	takeBackHint = "cut off its clients and use --force --rehearsal instead of the --from options, which gives up its unmirrored writes"
 )
 
+func (c *call) runSwitch(path string) error {
+	m, err := c.newMirror(path, true)
+	if err != nil {
+		return err
+	}
+	return c.switchMirror(m)
+}
+
 func (c *call) switchMirror(m *mirror.Mirror) (err error) {
 	patience := mirror.Patience{Wait: mirror.WaitDefault, Force: c.Has("force")}
 	if text, given := c.Values["max-wait"]; given {
@@ -70,7 +78,7 @@ func (c *call) promoteMirror(path string) (err error) {
 	var withSource *mirror.Mirror
 	var silence error // why the source could not be reached
 	if c.hasSourceOption() {
-		if withSource, err = c.newMirror(path); err != nil {
+		if withSource, err = c.newMirror(path, true); err != nil {
 			return err
 		}
 		withSource.Notify = func(mirror.Event) {}
@@ -216,6 +224,7 @@ func (c *call) promoteBySwitch(m *mirror.Mirror) error {
 }
 
 func (c *call) forgetMirror(path string) error {
+	path = c.shell.wholePath(path)
 	cl, _, err := c.scopedCluster()
 	if err != nil {
 		return err

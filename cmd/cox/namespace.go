@@ -17,29 +17,44 @@ import (
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
 )
 
+var namespaceLimits = []parse.Option{
+	parse.Setting("", "nodes", "NODES", "hard limit on the node count (default 100000)"),
+	parse.Setting("", "bytes", "BYTES", "hard limit on the data size (default 256MiB)"),
+	parse.Setting("", "write-rate", "N", "limit on writes per second and server; 0 removes it"),
+	parse.Setting("", "watches", "N", "limit on watches per server; 0 removes it"),
+	parse.Setting("", "sessions", "N", "limit on sessions in the cluster; 0 removes it"),
+	parse.Setting("", "dns", "on|off", "publish services over DNS, which has no login (default off)"),
+}
+
 func namespaceVerb() *verb {
 	return &verb{
-		Syntax: parse.Syntax{
-			Name: "namespace", Args: "create|set|list|delete [NAME]", ArgsMin: 1, ArgsMax: 2,
-			Options: []parse.Option{
-				parse.Setting("", "nodes", "NODES", "hard limit on the node count (default 100000)"),
-				parse.Setting("", "bytes", "BYTES", "hard limit on the data size (default 256MiB)"),
-				parse.Setting("", "write-rate", "N", "limit on writes per second and server; 0 removes it"),
-				parse.Setting("", "watches", "N", "limit on watches per server; 0 removes it"),
-				parse.Setting("", "sessions", "N", "limit on sessions in the cluster; 0 removes it"),
-				parse.Setting("", "dns", "on|off", "publish services over DNS, which has no login (default off)"),
-			},
-		},
-		actions: []string{"create", "set", "list", "delete"}, group: "Access",
+		Syntax:        parse.Syntax{Name: "namespace"},
+		changesAccess: true, group: "Access",
 		summary: "give a team its own subtree, roles and limits",
-		details: `create sets up /namespaces/NAME, its quota, and the roles NAME (full access) and NAME.read in one
-transaction. set changes the given limits. delete fails while the namespace has nodes or members.
-These require administrator rights. list shows the namespaces that you may read, with their usage.
+		details: `All subcommands but list require administrator rights.
 
   namespace create pay --bytes 64MiB --sessions 200
   user add alice pay
   cox --user alice --namespace pay lock deploy -- ./deploy`,
-		run: runNamespace, changesAccess: true, readOnly: actionIs("list"),
+		subcommands: []*verb{{
+			Syntax:  parse.Syntax{Name: "create", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Options: namespaceLimits},
+			summary: "create a namespace",
+			details: `Sets up /namespaces/NAME, its quota, and the roles NAME (full access) and NAME.read in one
+transaction.`,
+			run: (*call).createNamespace,
+		}, {
+			Syntax:  parse.Syntax{Name: "set", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Options: namespaceLimits},
+			summary: "change the given limits",
+			run:     (*call).setNamespace,
+		}, {
+			Syntax:  parse.Syntax{Name: "list", Args: "[NAME]", ArgsMax: 1},
+			summary: "list the namespaces that you may read, with their usage",
+			run:     (*call).listNamespaces, readOnly: always,
+		}, {
+			Syntax:  parse.Syntax{Name: "delete", Args: "NAME", ArgsMin: 1, ArgsMax: 1},
+			summary: "delete a namespace that has no nodes or members",
+			run:     (*call).deleteNamespace,
+		}},
 	}
 }
 
@@ -81,21 +96,33 @@ func (r *namespacesRecord) PrintText(o *render.Output) {
 	o.PrintTable("", rows)
 }
 
-func runNamespace(c *call) error {
-	action, name := c.Args[0], c.Arg(1)
-	hasLimits := slices.ContainsFunc(c.verb.Options, func(o parse.Option) bool { return c.Has(o.Long) })
-	switch {
-	case !slices.Contains(c.verb.actions, action):
-		return c.Misuse("namespace subcommand must be create, set, list or delete, not %q", action)
-	case hasLimits && (action == "list" || action == "delete"):
-		return c.Misuse("limits apply only to namespace create and set")
-	case action == "list":
-		return c.listNamespaces()
-	case len(c.Args) < 2:
-		return c.Misuse("namespace %s: NAME is missing", action)
-	case action == "set" && !hasLimits:
+func (c *call) createNamespace() error {
+	return c.changeNamespace(func(namespaces admin.Namespaces, spec admin.NamespaceSpec, r *namespaceChangeRecord) error {
+		r.done = fmt.Sprintf("Created namespace %s at %s, with roles %[1]s and %[3]s", spec.Name, r.Path, spec.ReaderRole())
+		return namespaces.Create(c.ctx, spec)
+	})
+}
+
+func (c *call) setNamespace() error {
+	if !slices.ContainsFunc(namespaceLimits, func(o parse.Option) bool { return c.Has(o.Long) }) {
 		return c.Misuse("namespace set needs a limit to change, such as --sessions 100")
 	}
+	return c.changeNamespace(func(namespaces admin.Namespaces, spec admin.NamespaceSpec, r *namespaceChangeRecord) error {
+		r.done = "Changed namespace " + spec.Name
+		return namespaces.Change(c.ctx, spec.Name, func(s *admin.NamespaceSpec) { _ = c.applyLimits(s) }) // the limits are valid
+	})
+}
+
+func (c *call) deleteNamespace() error {
+	return c.changeNamespace(func(namespaces admin.Namespaces, spec admin.NamespaceSpec, r *namespaceChangeRecord) error {
+		r.done, r.Deleted = "Deleted namespace "+spec.Name, true
+		return namespaces.Delete(c.ctx, spec.Name)
+	})
+}
+
+// changeNamespace validates the name and limits, calls change, and prints the record it completes.
+func (c *call) changeNamespace(change func(admin.Namespaces, admin.NamespaceSpec, *namespaceChangeRecord) error) error {
+	name := c.Args[0]
 	spec := admin.NamespaceSpec{Namespace: access.Namespace{Name: name}}
 	if err := errors.Join(access.CheckNamespaceName(name), c.applyLimits(&spec)); err != nil {
 		return c.Misuse("%v", err)
@@ -105,18 +132,7 @@ func runNamespace(c *call) error {
 		return err
 	}
 	r := &namespaceChangeRecord{Namespace: name, Path: access.NamespacePath(name)}
-	switch namespaces := admin.NamespacesOf(cl); action {
-	case "create":
-		r.done = fmt.Sprintf("Created namespace %s at %s, with roles %[1]s and %[3]s", name, r.Path, spec.ReaderRole())
-		err = namespaces.Create(c.ctx, spec)
-	case "set":
-		r.done = "Changed namespace " + name
-		err = namespaces.Change(c.ctx, name, func(s *admin.NamespaceSpec) { _ = c.applyLimits(s) }) // the limits were validated above
-	default:
-		r.done, r.Deleted = "Deleted namespace "+name, true
-		err = namespaces.Delete(c.ctx, name)
-	}
-	if err != nil {
+	if err := change(admin.NamespacesOf(cl), spec, r); err != nil {
 		return err
 	}
 	return c.print(r)
@@ -155,14 +171,14 @@ func (c *call) applyLimits(s *admin.NamespaceSpec) error {
 func (c *call) clusterFor(name string) (*client.Client, error) {
 	cl, scope, err := c.scopedCluster()
 	if err == nil && scope != "" && name != "" && name != string(scope) {
-		return nil, c.outside("namespace " + c.Arg(0) + " " + name)
+		return nil, c.outside(c.Name() + " " + name)
 	}
 	return cl, err
 }
 
 func (c *call) listNamespaces() error {
-	cl, err := c.clusterFor(c.Arg(1))
-	if name := cmp.Or(c.Arg(1), string(c.shell.scope)); err == nil && name != "" {
+	cl, err := c.clusterFor(c.Arg(0))
+	if name := cmp.Or(c.Arg(0), string(c.shell.scope)); err == nil && name != "" {
 		cl, err = cl.Namespace(c.ctx, name)
 	}
 	if err != nil {

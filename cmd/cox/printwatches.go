@@ -9,7 +9,7 @@ import (
 func printwatchesVerb() *verb {
 	return &verb{
 		Syntax:  parse.Syntax{Name: "printwatches", Args: "[on|off]", ArgsMax: 1},
-		actions: []string{"on", "off"}, where: inSession, group: "Watches",
+		choices: []string{"on", "off"}, where: inSession, group: "Watches",
 		summary: "turn watch event output on or off",
 		details: `Events are discarded while output is off. One-shot watches still fire and are removed.
 

@@ -3,8 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -17,147 +15,154 @@ import (
 )
 
 var (
-	priorityOption = parse.Setting("", "priority", "NUMBER", "put, schedule: from 0 (taken first) to 999 (default 500)")
-	delayOption    = parse.Setting("", "delay", "DURATION", "put: delay before the job becomes available")
-	jobKeyOption   = parse.Setting("", "key", "KEY", "put: add nothing if a recent job had this key")
-	keepOption     = parse.Setting("", "keep", "DURATION", "put: how long --key rejects duplicates (default 5m)")
+	priorityOption = parse.Setting("", "priority", "NUMBER", "from 0 (taken first) to 999 (default 500)")
+	delayOption    = parse.Setting("", "delay", "DURATION", "delay before the job becomes available")
+	jobKeyOption   = parse.Setting("", "key", "KEY", "add nothing if a recent job had this key")
+	keepOption     = parse.Setting("", "keep", "DURATION", "how long --key rejects duplicates (default 5m)")
 
-	retryAfterOption     = parse.Setting("", "retry-after", "DURATION", "work, take: fixed delay after a failure (default: doubles from 1s to 10m)")
-	maxAttemptsOption    = parse.Setting("", "max-attempts", "NUMBER", "work, take: deliveries before a job fails (default: unlimited)")
-	failedQueueOption    = parse.Setting("", "failed-queue", "NAME", "work, take: move failed jobs to this queue")
-	failStatusOption     = parse.Setting("", "fail-status", "STATUS", "work, take: exit status that fails the job at once")
-	postponeStatusOption = parse.Setting("", "postpone-status", "STATUS", "work, take: exit status that delays the job without using an attempt")
-	concurrencyOption    = parse.Setting("", "concurrency", "NUMBER", "work: jobs to run at a time (default 1)")
-	stopTimeoutOption    = parse.Setting("", "stop-timeout", "DURATION", "work: how long running jobs may continue after a signal (default 25s)")
-	tryTakeOption        = parse.Flag("", tryOption.Long, "take: do not wait; exit 1 if there is no job")
+	retryAfterOption     = parse.Setting("", "retry-after", "DURATION", "fixed delay after a failure (default: doubles from 1s to 10m)")
+	maxAttemptsOption    = parse.Setting("", "max-attempts", "NUMBER", "deliveries before a job fails (default: unlimited)")
+	failedQueueOption    = parse.Setting("", "failed-queue", "NAME", "move failed jobs to this queue")
+	failStatusOption     = parse.Setting("", "fail-status", "STATUS", "exit status that fails the job at once")
+	postponeStatusOption = parse.Setting("", "postpone-status", "STATUS", "exit status that delays the job without using an attempt")
+	concurrencyOption    = parse.Setting("", "concurrency", "NUMBER", "jobs to run at a time (default 1)")
+	stopTimeoutOption    = parse.Setting("", "stop-timeout", "DURATION", "how long running jobs may continue after a signal (default 25s)")
+	tryTakeOption        = parse.Flag("", tryOption.Long, "do not wait; exit 1 if there is no job")
 
-	itemDataOption = parse.Setting("", "if-data", "DATA", "cancel: only if the job has this data")
-	moveToOption   = parse.Setting("", "to", "NAME", "move: the queue that receives the jobs")
-	allItemsOption = parse.Flag("", "all", "requeue, move: every such job instead of one ID")
+	itemDataOption = parse.Setting("", "if-data", "DATA", "only if the job has this data")
+	moveToOption   = parse.Setting("", "to", "NAME", "the queue that receives the jobs")
 
-	zoneOption      = parse.Setting("", "zone", "ZONE", "schedule: time zone, such as Europe/Berlin (default UTC)")
-	runMissedOption = parse.Flag("", "run-missed", "schedule: add a job for every missed time instead of the latest")
+	zoneOption      = parse.Setting("", "zone", "ZONE", "time zone, such as Europe/Berlin (default UTC)")
+	runMissedOption = parse.Flag("", "run-missed", "add a job for every missed time instead of the latest")
 
 	consumerOptions = []parse.Option{retryAfterOption, maxAttemptsOption, failedQueueOption, failStatusOption, postponeStatusOption, sessionOption}
 )
 
-// A queueAction is a subcommand of queue.
-type queueAction struct {
-	name    string
-	args    string // those after NAME; optional ones are in brackets
-	options []parse.Option
-	program bool
-	run     func(c *call, path string) error
-}
-
-func queueActions() []queueAction {
-	return []queueAction{
-		{name: "put", args: "[DATA]", options: []parse.Option{priorityOption, delayOption, jobKeyOption, keepOption, parse.DataFile}, run: (*call).putItem},
-		{name: "work", options: append([]parse.Option{concurrencyOption, stopTimeoutOption}, consumerOptions...), program: true, run: (*call).work},
-		{name: "take", options: append([]parse.Option{tryTakeOption, waitOption}, consumerOptions...), program: true, run: (*call).takeItem},
-		{name: "items", run: (*call).listItems},
-		{name: "failed", run: (*call).listFailed},
-		{name: "requeue", args: "[ID]", options: []parse.Option{allItemsOption}, run: (*call).requeueItems},
-		{name: "cancel", args: "ID", options: []parse.Option{itemDataOption}, run: (*call).cancelItem},
-		{name: "move", args: "[ID]", options: []parse.Option{moveToOption, allItemsOption}, run: (*call).moveItems},
-		{name: "pause", run: func(c *call, path string) error { return c.withQueue(path, (*recipes.Queue).Pause) }},
-		{name: "resume", run: func(c *call, path string) error { return c.withQueue(path, (*recipes.Queue).Resume) }},
-		{name: "schedule", args: "SCHEDULE CRON [DATA]", options: []parse.Option{zoneOption, runMissedOption, priorityOption, parse.DataFile}, run: (*call).schedule},
-		{name: "unschedule", args: "SCHEDULE", run: (*call).unschedule},
-		{name: "schedules", run: (*call).listSchedules},
-		{name: "length", run: (*call).queueLength},
-		{name: "list", run: (*call).queueList},
-	}
-}
-
 func queueVerb() *verb {
-	var names []string
-	var options []parse.Option
-	for _, a := range queueActions() {
-		names = append(names, a.name)
-		for _, o := range a.options {
-			if !hasOption(options, o.Long) {
-				options = append(options, o)
-			}
-		}
-	}
 	return &verb{
-		Syntax: parse.Syntax{
-			Name: "queue", Args: "SUBCOMMAND [NAME] [ARGUMENT…]", ArgsMin: 1, ArgsMax: 5, Program: true, Paths: 2, Options: options,
-		},
-		timeoutPerRequest: true, actions: names, group: "Coordination",
+		Syntax:            parse.Syntax{Name: "queue"},
+		timeoutPerRequest: true, group: "Coordination",
 		summary: "add, process, schedule and inspect the jobs of a work queue",
-		details: `  put NAME DATA                       add a job, and print its ID
-  work NAME -- PROGRAM                run PROGRAM for each job until interrupted
-  take NAME [-- PROGRAM]              handle one job, or print and remove it
-  items NAME                          list the jobs by priority and age
-  failed NAME                         list the failed jobs with their last error
-  requeue NAME ID|--all               retry failed jobs in their own queue
-  cancel NAME ID                      remove a job that is not claimed
-  move NAME ID|--all --to NAME        move unclaimed jobs to another queue
-  pause NAME, resume NAME             stop and continue deliveries
-  schedule NAME SCHEDULE CRON [DATA]  add a job at each due time
-  unschedule NAME SCHEDULE            remove a schedule
-  schedules NAME                      list the schedules and their next runs
-  length NAME                         count the jobs that have not failed
-  list [NAME]                         list the queues in use
-
-A relative NAME is resolved under /queues. A job keeps its ID through retries and moves.
-
-PROGRAM gets the job's data on standard input, its ID in COXSWAIN_ITEM, and COXSWAIN_ATTEMPT,
-COXSWAIN_PATH, COXSWAIN_LOCK and COXSWAIN_FENCE. A scheduled job also has its due time in
-COXSWAIN_DUE. If PROGRAM succeeds, the job is removed. Otherwise its exit status is stored as the job's
-error, and the job is retried after a delay. See help lock for what happens if the claim is lost.
-
-After a signal, work lets its programs finish for --stop-timeout. It then kills them, and their jobs
-use no attempt. take forwards the signal, and exits with PROGRAM's status. --postpone-status delays a
-job by --retry-after, or by a minute.
-
-CRON has five fields, or six with seconds first. Workers add the due jobs, so a schedule is overdue
-while its queue has none.
+		details: `A relative NAME is resolved under /queues. A job keeps its ID through retries and moves.
 
   cox queue put thumbnails photo-17.jpg --key photo-17
   cox queue work thumbnails --max-attempts 5 -- ./resize
   cox queue failed thumbnails
   cox queue requeue thumbnails --all
-  cox queue schedule reports nightly '0 3 * * *' --zone Europe/Berlin
   queue length thumbnails`,
-		run: runQueue, readOnly: actionIs("items", "failed", "schedules", "length", "list"),
+		subcommands: []*verb{{
+			Syntax: parse.Syntax{
+				Name: "put", Args: "NAME [DATA]", ArgsMin: 1, ArgsMax: 2, Paths: 1,
+				Options: []parse.Option{priorityOption, delayOption, jobKeyOption, keepOption, parse.DataFile},
+			},
+			summary: "add a job, and print its ID",
+			details: `The job's data is DATA, standard input if DATA is -, or the contents of --data-file.
+
+  cox queue put thumbnails photo-17.jpg --key photo-17`,
+			run: onQueue((*call).putItem),
+		}, {
+			Syntax: parse.Syntax{
+				Name: "work", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1, Program: true,
+				Options: append([]parse.Option{concurrencyOption, stopTimeoutOption}, consumerOptions...),
+			},
+			summary: "run a program for each job until interrupted",
+			details: `PROGRAM gets the job's data on standard input, its ID in COXSWAIN_ITEM, and COXSWAIN_ATTEMPT,
+COXSWAIN_PATH, COXSWAIN_LOCK and COXSWAIN_FENCE. A scheduled job also has its due time in
+COXSWAIN_DUE. If PROGRAM succeeds, the job is removed. Otherwise its exit status is stored as the
+job's error, and the job is retried after a delay. See help lock for what happens if the claim is
+lost.
+
+After a signal, work lets its programs finish for --stop-timeout. It then kills them, and their jobs
+use no attempt. --postpone-status delays a job by --retry-after, or by a minute.
+
+  cox queue work thumbnails --max-attempts 5 -- ./resize`,
+			run: onQueue((*call).work),
+		}, {
+			Syntax: parse.Syntax{
+				Name: "take", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1, Program: true,
+				Options: append([]parse.Option{tryTakeOption, waitOption}, consumerOptions...),
+			},
+			summary: "handle one job, or print and remove it",
+			details: `PROGRAM gets the job as help queue work describes. take forwards signals to it, and exits with its
+status.
+
+  cox queue take thumbnails --wait 1m -- ./resize`,
+			run: onQueue((*call).takeItem),
+		}, {
+			Syntax:  parse.Syntax{Name: "items", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			summary: "list the jobs by priority and age",
+			run:     onQueue((*call).listItems), readOnly: always,
+		}, {
+			Syntax:  parse.Syntax{Name: "failed", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			summary: "list the failed jobs with their last error",
+			run:     onQueue((*call).listFailed), readOnly: always,
+		}, {
+			Syntax: parse.Syntax{
+				Name: "requeue", Args: "NAME ID|--all", ArgsMin: 1, ArgsMax: 2, Paths: 1,
+				Options: []parse.Option{parse.Flag("", "all", "every failed job instead of one ID")},
+			},
+			summary: "retry failed jobs in their own queue",
+			run:     onQueue((*call).requeueItems),
+		}, {
+			Syntax: parse.Syntax{
+				Name: "cancel", Args: "NAME ID", ArgsMin: 2, ArgsMax: 2, Paths: 1,
+				Options: []parse.Option{itemDataOption},
+			},
+			summary: "remove a job that is not claimed",
+			run:     onQueue((*call).cancelItem),
+		}, {
+			Syntax: parse.Syntax{
+				Name: "move", Args: "NAME ID|--all --to NAME", ArgsMin: 1, ArgsMax: 2, Paths: 1,
+				Options: []parse.Option{moveToOption, parse.Flag("", "all", "every job that has not failed instead of one ID")},
+			},
+			summary: "move unclaimed jobs to another queue",
+			run:     onQueue((*call).moveItems),
+		}, {
+			Syntax:  parse.Syntax{Name: "pause", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			summary: "stop deliveries",
+			run:     onQueue((*call).pauseQueue),
+		}, {
+			Syntax:  parse.Syntax{Name: "resume", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			summary: "continue deliveries",
+			run:     onQueue((*call).resumeQueue),
+		}, {
+			Syntax: parse.Syntax{
+				Name: "schedule", Args: "NAME SCHEDULE CRON [DATA]", ArgsMin: 3, ArgsMax: 4, Paths: 1,
+				Options: []parse.Option{zoneOption, runMissedOption, priorityOption, parse.DataFile},
+			},
+			summary: "add a job at each due time",
+			details: `CRON has five fields, or six with seconds first. Workers add the due jobs, so a schedule is overdue
+while its queue has none.
+
+  cox queue schedule reports nightly '0 3 * * *' --zone Europe/Berlin`,
+			run: onQueue((*call).schedule),
+		}, {
+			Syntax:  parse.Syntax{Name: "unschedule", Args: "NAME SCHEDULE", ArgsMin: 2, ArgsMax: 2, Paths: 1},
+			summary: "remove a schedule",
+			run:     onQueue((*call).unschedule),
+		}, {
+			Syntax:  parse.Syntax{Name: "schedules", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			summary: "list the schedules and their next runs",
+			run:     onQueue((*call).listSchedules), readOnly: always,
+		}, {
+			Syntax:  parse.Syntax{Name: "length", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			summary: "count the jobs that have not failed",
+			run:     onQueue((*call).queueLength), readOnly: always,
+		}, {
+			Syntax:  parse.Syntax{Name: "list", Args: "[NAME]", ArgsMax: 1, Paths: 1},
+			summary: "list the queues in use under /queues, or under NAME",
+			run:     onQueue((*call).queueList), readOnly: always,
+		}},
 	}
 }
 
-func hasOption(options []parse.Option, long string) bool {
-	return slices.ContainsFunc(options, func(o parse.Option) bool { return o.Long == long })
+func onQueue(run func(c *call, path string) error) func(*call) error {
+	return under(layout.QueuesRoot, run)
 }
 
-func runQueue(c *call) error {
-	actions := queueActions()
-	i := slices.IndexFunc(actions, func(a queueAction) bool { return a.name == c.Args[0] })
-	if i < 0 {
-		return c.Misuse("queue subcommand must be one of %s, not %q", strings.Join(c.verb.actions, ", "), c.Args[0])
-	}
-	action := actions[i]
-	path, err := c.recipePath(layout.QueuesRoot)
-	if err != nil {
-		return err
-	}
-	switch wanted, given := strings.Fields(action.args), max(len(c.Args)-2, 0); {
-	case given > len(wanted):
-		return c.Misuse("queue %s: unexpected argument %q", action.name, c.Args[2+len(wanted)])
-	case given < len(wanted) && !strings.HasPrefix(wanted[given], "["):
-		return c.Misuse("queue %s: %s is missing", action.name, wanted[given])
-	case !action.program && c.Program != nil:
-		return c.Misuse("queue %s runs no program", action.name)
-	}
-	for _, other := range actions {
-		for _, o := range other.options {
-			if c.Has(o.Long) && !hasOption(action.options, o.Long) {
-				return c.Misuse("--%s belongs to queue %s", o.Long, other.name)
-			}
-		}
-	}
-	return action.run(c, path)
-}
+func (c *call) pauseQueue(path string) error { return c.withQueue(path, (*recipes.Queue).Pause) }
+
+func (c *call) resumeQueue(path string) error { return c.withQueue(path, (*recipes.Queue).Resume) }
 
 // withQueue calls use with the queue at path and the context for one request.
 func (c *call) withQueue(path string, use func(*recipes.Queue, context.Context) error) error {
@@ -201,7 +206,7 @@ func (r *queuedRecord) PrintText(o *render.Output) {
 }
 
 func (c *call) putItem(path string) error {
-	data, ok, err := c.data(2)
+	data, ok, err := c.data(1)
 	if err != nil {
 		return err
 	} else if !ok {
@@ -249,7 +254,7 @@ func (c *call) cancelItem(path string) error {
 	if c.Has(itemDataOption.Long) {
 		guards = append(guards, client.IfData([]byte(c.Values[itemDataOption.Long])))
 	}
-	return c.withQueue(path, func(q *recipes.Queue, ctx context.Context) error { return q.Cancel(ctx, c.Args[2], guards...) })
+	return c.withQueue(path, func(q *recipes.Queue, ctx context.Context) error { return q.Cancel(ctx, c.Args[1], guards...) })
 }
 
 // itemDelay returns the value of a delay option, or 0 if it is absent.

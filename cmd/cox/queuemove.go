@@ -28,9 +28,9 @@ func (r *requeuedRecord) PrintText(o *render.Output) { o.Printf("Requeued %s\n",
 
 // selectsAll reports whether the command has --all instead of an ID.
 func (c *call) selectsAll() (bool, error) {
-	all := c.Has(allItemsOption.Long)
-	if all == (len(c.Args) > 2) {
-		return false, c.Misuse("queue %s needs either an ID or --all", c.Args[0])
+	all := c.Has("all")
+	if all == (len(c.Args) > 1) {
+		return false, c.Misuse("%s needs either an ID or --all", c.Name())
 	}
 	return all, nil
 }
@@ -48,7 +48,7 @@ func (c *call) requeueItems(from string) error {
 	case err != nil:
 		return err
 	case !all:
-		return requeue(c.Args[2])
+		return requeue(c.Args[1])
 	}
 	items, listErr := c.queueItems(from)
 	var failed []recipes.ItemInfo
@@ -100,7 +100,7 @@ func (c *call) moveItems(from string) error {
 		})
 	}
 	if !all {
-		return move(c.Args[2])
+		return move(c.Args[1])
 	}
 	items, listErr := c.queueItems(from)
 	unfailed := slices.DeleteFunc(slices.Clone(items), func(i recipes.ItemInfo) bool { return i.State == recipes.ItemFailed })

@@ -37,17 +37,17 @@ func (r *schedulesRecord) PrintText(o *render.Output) {
 }
 
 func (c *call) schedule(path string) error {
-	data, _, dataErr := c.data(4)
+	data, _, dataErr := c.data(3)
 	priority, priorityErr := c.priority()
 	if err := cmp.Or(dataErr, priorityErr); err != nil {
 		return err
 	}
-	name, options := c.Args[2], []recipes.ScheduleOption{priority}
+	name, options := c.Args[1], []recipes.ScheduleOption{priority}
 	if c.Has(runMissedOption.Long) {
 		options = append(options, recipes.RunMissed())
 	}
 	return c.withQueue(path, func(q *recipes.Queue, ctx context.Context) error {
-		if err := q.Schedule(ctx, name, c.Args[3], c.Values[zoneOption.Long], data, options...); err != nil {
+		if err := q.Schedule(ctx, name, c.Args[2], c.Values[zoneOption.Long], data, options...); err != nil {
 			return err
 		}
 		schedules, err := q.Schedules(ctx)
@@ -60,7 +60,7 @@ func (c *call) schedule(path string) error {
 }
 
 func (c *call) unschedule(path string) error {
-	return c.withQueue(path, func(q *recipes.Queue, ctx context.Context) error { return q.Unschedule(ctx, c.Args[2]) })
+	return c.withQueue(path, func(q *recipes.Queue, ctx context.Context) error { return q.Unschedule(ctx, c.Args[1]) })
 }
 
 func (c *call) listSchedules(path string) error {

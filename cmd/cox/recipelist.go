@@ -19,16 +19,19 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-// recipePath resolves the NAME argument that follows a subcommand, relative to root. Only the list
-// subcommand may omit NAME, in which case the path is root itself.
-func (c *call) recipePath(root string) (string, error) {
-	switch {
-	case len(c.Args) > 1:
-		return c.pathOf(c.Args[1], root)
-	case c.Args[0] == "list":
-		return root, nil
+// under returns a verb's run function that calls run with the path of the first argument, NAME. A
+// relative NAME is resolved under root, and an omitted one stands for root.
+func under(root string, run func(c *call, path string) error) func(*call) error {
+	return func(c *call) error {
+		if len(c.Args) == 0 {
+			return run(c, root)
+		}
+		path, err := c.pathOf(c.Args[0], root)
+		if err != nil {
+			return err
+		}
+		return run(c, path)
 	}
-	return "", c.Misuse("%s: NAME is missing", c.verb.Name)
 }
 
 type queueListRecord struct {

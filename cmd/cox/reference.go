@@ -11,7 +11,7 @@ import (
 
 func init() {
 	var commands []reference.Command
-	for _, v := range allVerbs() {
+	for _, v := range withSubcommands(allVerbs()) {
 		name := "cox " + v.Name
 		c := reference.Command{
 			Name: name, Summary: v.summary, Usage: name + " [OPTIONS]" + strings.TrimPrefix(v.Usage(), v.Name), Text: v.details,

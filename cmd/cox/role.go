@@ -8,30 +8,45 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
 func roleVerb() *verb {
 	return &verb{
-		Syntax:  parse.Syntax{Name: "role", Args: "set|delete|list [NAME] [PERMISSIONS PATH [KEYS]]…", ArgsMin: 1, ArgsMax: -1},
-		actions: []string{"set", "delete", "list"}, group: "Access",
+		Syntax:        parse.Syntax{Name: "role"},
+		changesAccess: true, group: "Access",
 		summary: "manage roles and their permissions",
-		details: `set creates a role or replaces its grants. PERMISSIONS is any combination of cdrwa (see help
-setAcl), or "all". A grant covers the subtree at PATH, in which * matches one path component. The
-built-in admin role has every permission.
-
-KEYS limits a grant on /etcd to some etcd keys. It is prefix=PREFIX or key=KEY, in which %20 stands
-for a space, %25 for a percent sign, and so on. A client that writes keys needs cdrw.
+		details: `The built-in admin role has every permission.
 
 With --namespace, paths are relative to the namespace, and only roles within it are listed or
 changed. A path in the server address applies too; list prints paths outside it with "../".
 
   role set readers r /app
-  role set operators r / cdrw /config cdrw /app/*/config
-  role set patroni cdrw /etcd prefix=/service/
   role list`,
-		run: runRole, changesAccess: true, readOnly: actionIs("list"),
+		subcommands: []*verb{{
+			Syntax:  parse.Syntax{Name: "set", Args: "NAME PERMISSIONS PATH [KEYS] …", ArgsMin: 3, ArgsMax: -1},
+			summary: "create a role or replace its grants",
+			details: `PERMISSIONS is any combination of cdrwa (see help setAcl), or "all". A grant covers the subtree at
+PATH, in which * matches one path component.
+
+KEYS limits a grant on /etcd to some etcd keys. It is prefix=PREFIX or key=KEY, in which %20 stands
+for a space, %25 for a percent sign, and so on. A client that writes keys needs cdrw.
+
+  role set readers r /app
+  role set operators r / cdrw /config cdrw /app/*/config
+  role set patroni cdrw /etcd prefix=/service/`,
+			run: (*call).setRole,
+		}, {
+			Syntax:  parse.Syntax{Name: "delete", Args: "NAME", ArgsMin: 1, ArgsMax: 1},
+			summary: "delete a role",
+			run:     (*call).deleteRole,
+		}, {
+			Syntax:  parse.Syntax{Name: "list"},
+			summary: "list the roles with their grants",
+			run:     (*call).listRoles, readOnly: always,
+		}},
 	}
 }
 
@@ -84,38 +99,40 @@ func (r *deletedAccountRecord) PrintText(o *render.Output) {
 	}
 }
 
-func runRole(c *call) error {
-	action, rest := c.Args[0], c.Args[1:]
-	var grants []access.Grant
-	switch {
-	case action != "set" && action != "delete" && action != "list":
-		return c.Misuse("role subcommand must be set, delete or list, not %q", action)
-	case action == "list" && len(rest) > 0:
-		return c.Misuse("role list takes no NAME")
-	case action == "delete" && len(rest) != 1:
-		return c.Misuse("role delete takes one NAME")
-	case action == "set":
-		var err error
-		if grants, err = parseGrants(rest[min(len(rest), 1):]); err != nil {
-			return c.Misuse("%v", err)
-		}
-	}
+// rolesFor returns the role API for a command that changes the named role. It fails if the role
+// reaches beyond the selected namespace.
+func (c *call) rolesFor(name string) (admin.Roles, error) {
 	a, err := c.accounts()
+	if err != nil {
+		return admin.Roles{}, err
+	}
+	if _, exists := a.grants[name]; exists && !a.hasRole(name) {
+		return a.roles, c.outside("role " + name)
+	}
+	return a.roles, nil
+}
+
+func (c *call) deleteRole() error {
+	name := c.Args[0]
+	roles, err := c.rolesFor(name)
 	if err != nil {
 		return err
 	}
-	if action == "list" {
-		return c.listRoles(a)
+	if err := roles.Delete(c.ctx, name); err != nil {
+		return err
 	}
-	name := rest[0]
-	if _, exists := a.grants[name]; exists && !a.hasRole(name) {
-		return c.outside("role " + name)
+	return c.print(&deletedAccountRecord{Role: name, Deleted: true})
+}
+
+func (c *call) setRole() error {
+	name := c.Args[0]
+	grants, err := parseGrants(c.Args[1:])
+	if err != nil {
+		return c.Misuse("%v", err)
 	}
-	if action == "delete" {
-		if err := a.roles.Delete(c.ctx, name); err != nil {
-			return err
-		}
-		return c.print(&deletedAccountRecord{Role: name, Deleted: true})
+	roles, err := c.rolesFor(name)
+	if err != nil {
+		return err
 	}
 	resolved := slices.Clone(grants)
 	for i, g := range grants {
@@ -124,7 +141,7 @@ func runRole(c *call) error {
 			resolved[i].Pattern = c.shell.wholePath(g.Pattern)
 		}
 	}
-	if err := a.roles.Put(c.ctx, name, resolved...); err != nil {
+	if err := roles.Put(c.ctx, name, resolved...); err != nil {
 		return err
 	}
 	return c.print(newRoleRecord(name, grants))
@@ -132,7 +149,7 @@ func runRole(c *call) error {
 
 // parseGrants parses the arguments of role set that follow the role's name.
 func parseGrants(words []string) (grants []access.Grant, err error) {
-	for len(words) > 0 || len(grants) == 0 {
+	for len(words) > 0 {
 		if len(words) < 2 {
 			return nil, errors.New("role set takes a NAME, and PERMISSIONS and a PATH one or more times")
 		}
@@ -160,7 +177,11 @@ func relativePattern(pattern, root string) string {
 	return strings.Repeat("../", strings.Count(root, "/")) + strings.TrimPrefix(pattern, "/")
 }
 
-func (c *call) listRoles(a *accounts) error {
+func (c *call) listRoles() error {
+	a, err := c.accounts()
+	if err != nil {
+		return err
+	}
 	all, err := a.roles.All(c.ctx)
 	if err != nil {
 		return err

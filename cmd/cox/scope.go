@@ -61,7 +61,7 @@ func (s *shell) view(ctx context.Context, c *client.Client) (*client.Client, err
 func (c *call) cluster() (*client.Client, error) {
 	cl, scope, err := c.scopedCluster()
 	if err == nil && scope != "" {
-		return nil, c.outside(c.verb.Name + " " + c.Arg(0))
+		return nil, c.outside(c.Name())
 	}
 	return cl, err
 }

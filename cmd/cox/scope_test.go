@@ -99,21 +99,12 @@ var notInWalk = []string{
 }
 
 func TestNamespaceWalkCoversEveryCommand(t *testing.T) {
-	for _, v := range allVerbs() {
-		commands := []string{v.Name}
-		if len(v.actions) > 0 && !slices.Contains(notInWalk, v.Name) {
-			commands = nil
-			for _, action := range v.actions {
-				commands = append(commands, v.Name+" "+action)
-			}
-		}
-		for _, command := range commands {
-			walked := slices.ContainsFunc(walk, func(s walkStep) bool {
-				return strings.Contains(strings.ReplaceAll("\n"+s.script+"\n", "\n", " \n"), "\n"+command+" ")
-			})
-			if !walked && !slices.Contains(notInWalk, command) {
-				t.Errorf("the namespace walk has no step for cox %s", command)
-			}
+	for _, v := range withSubcommands(allVerbs()) {
+		walked := slices.ContainsFunc(walk, func(s walkStep) bool {
+			return strings.Contains(strings.ReplaceAll("\n"+s.script+"\n", "\n", " \n"), "\n"+v.Name+" ")
+		})
+		if !walked && v.subcommands == nil && !slices.Contains(notInWalk, v.Name) {
+			t.Errorf("the namespace walk has no step for cox %s", v.Name)
 		}
 	}
 }

@@ -23,7 +23,7 @@ import (
 func FuzzCommandLine(f *testing.F) {
 	for _, s := range []string{"set /a b -v 3", "create -se /a --ttl 10s", "get --level session --at-least 0x1f /a", "ls -sw /", "delete -v=0 /a",
 		"watch /a -- sh -c 'x'", "help get", "find / -size +10 -type ttl -owner 0x1f", "lock --wait 1s /l", "create -c -e /a", "get --at-least -1 /a",
-		"set -- -a -b", "multi create /a ; set /b 'x;' ;", "txn check /a then set /a b else get /a", "redo 1", "get -v", "set /a \"\\x00\" -v 1"} {
+		"set -- -a -b", "multi create /a ; set /b 'x;' ;", "txn check /a then set /a b else get /a", "redo 1", "get -v", "queue --key take put q x", "config -- set a -1", "set /a \"\\x00\" -v 1"} {
 		f.Add(s)
 	}
 	sh := &shell{verbs: allVerbs()}
@@ -38,7 +38,12 @@ func FuzzCommandLine(f *testing.F) {
 			shown(t, err)
 			return
 		}
-		p, err := v.Parse(words[1:])
+		v, rest, err := v.resolve(words[1:])
+		if err != nil {
+			shown(t, err)
+			return
+		}
+		p, err := v.Parse(rest)
 		shown(t, err)
 		if err != nil {
 			return
@@ -65,7 +70,7 @@ func FuzzCommandLine(f *testing.F) {
 		if err != nil || !slices.Equal(parse.Texts(rewritten), parse.Texts(words)) {
 			t.Fatalf("%q is written as %s, which reads as %q, %v", line, again.String(), parse.Texts(rewritten), err)
 		}
-		if q, err := v.Parse(rewritten[1:]); err != nil || !reflect.DeepEqual(q, p) {
+		if q, err := parseLine(t, again.String()); err != nil || !reflect.DeepEqual(q, p) {
 			t.Errorf("%q is %+v, written as %s it is %+v, %v", line, p, again.String(), q, err)
 		}
 	})

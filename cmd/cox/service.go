@@ -2,10 +2,10 @@ package main
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
@@ -16,20 +16,27 @@ import (
 
 func serviceVerb() *verb {
 	return &verb{
-		Syntax: parse.Syntax{
-			Name: "service", Args: "register|deregister|list|watch [NAME] [ID] [ADDRESS]", ArgsMin: 1, ArgsMax: 4, Program: true,
-			Options: []parse.Option{
-				parse.Setting("", "tags", "TAG,…", "tags for the registered instance"),
-				parse.Setting("", "check", "COMMAND", "health check command, run with sh -c; status 0 passes"),
-				parse.Setting("", "ttl", "DURATION", "mark the instance critical after this long without a passing check (default 30s); checks run three times per period"),
-				parse.Flag("", "persistent", "register and return immediately; the instance stays until deregister"),
-				sessionOption,
-			},
-		},
-		timeoutPerRequest: true, actions: []string{"register", "deregister", "list", "watch"}, group: "Coordination",
+		Syntax:            parse.Syntax{Name: "service"},
+		timeoutPerRequest: true, group: "Coordination",
 		summary: "register or discover service instances",
-		details: `register NAME ID ADDRESS keeps an instance registered until PROGRAM exits or you press Ctrl-C.
-ADDRESS is HOST:PORT. Without --check, the instance is healthy as long as cox is running. With
+		details: `Services are stored under /services.
+
+  cox service register web a1 10.0.0.7:8080 -- ./server
+  service list web
+  cox service watch --json web`,
+		subcommands: []*verb{{
+			Syntax: parse.Syntax{
+				Name: "register", Args: "NAME ID ADDRESS", ArgsMin: 3, ArgsMax: 3, Program: true,
+				Options: []parse.Option{
+					parse.Setting("", "tags", "TAG,…", "tags for the registered instance"),
+					parse.Setting("", "check", "COMMAND", "health check command, run with sh -c; status 0 passes"),
+					parse.Setting("", "ttl", "DURATION", "mark the instance critical after this long without a passing check (default 30s); checks run three times per period"),
+					parse.Flag("", "persistent", "register and return immediately; the instance stays until deregister"),
+					sessionOption,
+				},
+			},
+			summary: "keep an instance registered until PROGRAM exits or you press Ctrl-C",
+			details: `ADDRESS is HOST:PORT. Without --check, the instance is healthy as long as cox is running. With
 --check, the program starts first and the instance is registered once the check passes. Critical
 instances are listed with the check's last line of output. Results are written only when they
 change.
@@ -38,17 +45,33 @@ If another session holds the ID, cox reports that on stderr and waits. If a sing
 session, it registers again with a new one.
 
 With --persistent, the instance has no session or health check. Registering it again updates it but
-keeps its health, and deregister NAME ID removes it.
-
-list prints all services, and list NAME prints a service's instances. watch NAME also prints changes
-until Ctrl-C. Services are stored under /services.
+keeps its health, and deregister removes it.
 
   cox service register web a1 10.0.0.7:8080 --tags eu,v2 \
     --check 'curl -fsS localhost:8080/health' -- ./server
-  service register --persistent db main 10.0.0.9:5432
-  service list web
-  cox service watch --json web`,
-		run: runService, readOnly: actionIs("list"),
+  service register --persistent db main 10.0.0.9:5432`,
+			run: (*call).registerService,
+		}, {
+			Syntax:  parse.Syntax{Name: "deregister", Args: "NAME ID", ArgsMin: 2, ArgsMax: 2},
+			summary: "remove a persistent instance",
+			run:     (*call).deregister,
+		}, {
+			Syntax: parse.Syntax{
+				Name: "list", Args: "[NAME]", ArgsMax: 1,
+				Options: []parse.Option{
+					parse.Setting("", "tag", "TAG", "only the instances with this tag"),
+					parse.Setting("", "tags", "TAG,…", "only the instances with all of these tags"),
+				},
+			},
+			summary: "print all services, or the instances of one",
+			details: `  service list
+  service list web --tag canary`,
+			run: (*call).listServices, readOnly: always,
+		}, {
+			Syntax:  parse.Syntax{Name: "watch", Args: "NAME", ArgsMin: 1, ArgsMax: 1},
+			summary: "print a service's instances, and their changes until Ctrl-C",
+			run:     (*call).watchInstances,
+		}},
 	}
 }
 
@@ -120,61 +143,58 @@ func (r *registeredRecord) PrintText(o *render.Output) {
 	o.Printf("Registered %s as %s of %s\n", r.Address, r.ID, r.Service)
 }
 
-func runService(c *call) error {
-	action := c.Args[0]
-	switch {
-	case action == "register" && len(c.Args) < 4:
-		return c.Misuse("service register takes a NAME, an ID and an ADDRESS")
-	case action == "register" && c.Has("persistent"), action == "deregister":
-		return c.changePersistentInstance()
-	case action == "register":
-		return c.registerService()
-	case action != "list" && action != "watch":
-		return c.Misuse("service subcommand must be register, deregister, list or watch, not %q", action)
-	case len(c.Args) > 2 || c.Program != nil:
-		return c.Misuse("service %s takes a NAME only", action)
-	case action == "watch" && len(c.Args) < 2:
-		return c.Misuse("service watch takes a NAME")
+func (c *call) listServices() error {
+	tags := splitTags(c.Values["tags"])
+	if c.Has("tags") && tags == nil {
+		return c.Misuse("--tags needs at least one tag")
 	}
-	connect := c.renewingClient
-	if action == "list" {
-		connect = c.client
+	if c.Has("tag") {
+		tags = append(tags, c.Values["tag"])
 	}
-	cl, err := connect()
+	if tags != nil && len(c.Args) == 0 {
+		return c.Misuse("--tag and --tags select instances, so they need the service's NAME")
+	}
+	cl, err := c.client()
 	if err != nil {
 		return err
 	}
 	registry := recipes.NewRegistry(cl, servicesPath)
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	switch {
-	case action == "watch":
-		found, err := registry.Watch(ctx, c.Args[1])
-		if err != nil {
-			return err
-		}
-		defer found.Close()
-		return c.watchInstances(cl, found)
-	case len(c.Args) < 2:
+	if len(c.Args) == 0 {
 		names, err := registry.Services(ctx)
 		if err != nil {
 			return err
 		}
 		return c.print(&servicesRecord{append([]string{}, names...)})
 	}
-	instances, err := registry.Lookup(ctx, c.Args[1])
+	instances, err := registry.Lookup(ctx, c.Args[0])
 	if err != nil {
 		return err
 	}
-	r := &instancesRecord{c.Args[1], []instanceRecord{}}
+	r := &instancesRecord{c.Args[0], []instanceRecord{}}
 	for _, i := range instances {
-		r.Instances = append(r.Instances, newInstanceRecord(i))
+		lacks := func(tag string) bool { return !slices.Contains(i.Tags, tag) }
+		if !slices.ContainsFunc(tags, lacks) {
+			r.Instances = append(r.Instances, newInstanceRecord(i))
+		}
 	}
 	return c.print(r)
 }
 
 // watchInstances prints a service's current instances, and then every change until Ctrl-C.
-func (c *call) watchInstances(cl *client.Client, found *recipes.Discovery) error {
+func (c *call) watchInstances() error {
+	cl, err := c.renewingClient()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.requestContext()
+	defer cancel()
+	found, err := recipes.NewRegistry(cl, servicesPath).Watch(ctx, c.Args[0])
+	if err != nil {
+		return err
+	}
+	defer found.Close()
 	before := map[string]recipes.ServiceInstance{}
 	var order []string
 	return c.follow(cl, "the watch", func() (<-chan struct{}, error) {
@@ -210,6 +230,9 @@ func (c *call) watchInstances(cl *client.Client, found *recipes.Discovery) error
 }
 
 func (c *call) registerService() error {
+	if c.Has("persistent") {
+		return c.registerPersistent()
+	}
 	ttl, chosen, err := c.Duration("ttl")
 	switch {
 	case err != nil:
@@ -226,7 +249,7 @@ func (c *call) registerService() error {
 	if err != nil {
 		return err
 	}
-	service := recipes.Service{Name: c.Args[1], ID: c.Args[2], Address: c.Args[3], Tags: splitTags(c.Values["tags"])}
+	service := recipes.Service{Name: c.Args[0], ID: c.Args[1], Address: c.Args[2], Tags: splitTags(c.Values["tags"])}
 	path := nodepath.Join(nodepath.Join(servicesPath, service.Name), service.ID)
 	record := &registeredRecord{service.Name, service.ID, service.Address}
 	register := func(ctx context.Context, note func(string), options ...recipes.RegisterOption) (*recipes.Instance, error) {

@@ -2,28 +2,20 @@ package main
 
 import (
 	"os"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/wire"
 )
 
 func sessionVerb() *verb {
 	return &verb{
-		Syntax: parse.Syntax{
-			Name: "session", Args: "[create|keep|end]", ArgsMax: 1,
-			Options: []parse.Option{
-				parse.Setting("", "ttl", "DURATION", "create: the session's timeout, 1s to 10m (default 10s)"),
-				parse.Setting("", "name", "NAME", "create: the client name that sessions and why show"),
-			},
-		},
-		actions: []string{"create", "keep", "end"}, timeoutPerRequest: true, group: "Session",
+		Syntax:            parse.Syntax{Name: "session"},
+		timeoutPerRequest: true, group: "Session",
 		summary: "print the session, or share one between commands",
-		details: `Without arguments, prints the session's ID, timeout, server and state. "valid" is how long the
+		details: `Without a subcommand, prints the session's ID, timeout, server and state. "valid" is how long the
 session is guaranteed to survive without reaching a server, "name" is the client name shown by
 sessions, and "zxid" is the latest transaction seen, for use with --at-least. The session is closed
 and its ephemeral nodes are deleted when cox exits, or after the timeout if cox crashes.
@@ -40,7 +32,26 @@ the file: anyone who can read it can use the session.
   cox create -e /workers/a
   cox lock --lease backup
   cox session end`,
-		run: runSession,
+		run: (*call).printSessionInfo,
+		subcommands: []*verb{{
+			Syntax: parse.Syntax{
+				Name: "create",
+				Options: []parse.Option{
+					parse.Setting("", "ttl", "DURATION", "the session's timeout, 1s to 10m (default 10s)"),
+					parse.Setting("", "name", "NAME", "the client name that sessions and why show"),
+				},
+			},
+			summary: "open a shared session, and print its ID",
+			run:     withSessionFile((*call).createSession),
+		}, {
+			Syntax:  parse.Syntax{Name: "keep"},
+			summary: "renew the shared session until Ctrl-C",
+			run:     withSessionFile((*call).keepSession),
+		}, {
+			Syntax:  parse.Syntax{Name: "end"},
+			summary: "close the shared session, and remove its file",
+			run:     withSessionFile((*call).endSession),
+		}},
 	}
 }
 
@@ -71,29 +82,17 @@ func (r *sessionRecord) PrintText(o *render.Output) {
 	o.Printf("zxid     %s\n", r.Zxid)
 }
 
-func runSession(c *call) error {
-	action := c.Arg(0)
-	switch {
-	case c.Has("ttl") && action != "create":
-		return c.Misuse("--ttl applies only to session create")
-	case c.Has("name") && action != "create":
-		return c.Misuse("--name applies only to session create")
-	case len(c.Values["name"]) > wire.NameBytesMax:
-		return c.Misuse("--name: the limit is %d bytes", wire.NameBytesMax)
-	case action == "":
-		return c.printSessionInfo()
-	case !slices.Contains(c.verb.actions, action):
-		return c.Misuse("session subcommand must be create, keep or end, not %q", action)
-	case c.shell.mode != oneShot:
-		return c.Misuse("session %s is not available in the shell or in scripts", action)
-	case c.shell.shared == nil:
-		return c.Misuse("session %s needs a file for the session: cox --session-file FILE session %s, or COX_SESSION_FILE", action, action)
-	case action == "create":
-		return c.createSession()
-	case action == "keep":
-		return c.keepSession()
+// withSessionFile wraps the run function of a subcommand that needs --session-file.
+func withSessionFile(run func(*call) error) func(*call) error {
+	return func(c *call) error {
+		switch {
+		case c.shell.mode != oneShot:
+			return c.Misuse("%s is not available in the shell or in scripts", c.Name())
+		case c.shell.shared == nil:
+			return c.Misuse("%s needs a file for the session: cox --session-file FILE %[1]s, or COX_SESSION_FILE", c.Name())
+		}
+		return run(c)
 	}
-	return c.endSession()
 }
 
 func (c *call) printSessionInfo() error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/wire"
 )
 
 // sharedSession is the file through which successive cox commands share one session. It is locked
@@ -192,6 +193,9 @@ func (c *call) createSession() error {
 	ttl, _, err := c.Duration("ttl")
 	if err != nil {
 		return err
+	}
+	if len(c.Values["name"]) > wire.NameBytesMax {
+		return c.Misuse("--name: the limit is %d bytes", wire.NameBytesMax)
 	}
 	shared := c.shell.shared
 	shared.create, c.shell.sessionTimeout, c.shell.sessionName = true, ttl, c.Values["name"]

@@ -91,7 +91,11 @@ func (s *shell) execute(ctx context.Context, words []parse.Word) error {
 	if err != nil {
 		return err
 	}
-	c, err := s.newCall(v, words[1:])
+	v, words, err = v.resolve(words[1:])
+	if err != nil {
+		return err
+	}
+	c, err := s.newCall(v, words)
 	if _, ok := errors.AsType[*parse.HelpRequest](err); ok {
 		return s.out.Print(&helpRecord{v.explain(helpWidth(s.out))})
 	}

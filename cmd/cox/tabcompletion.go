@@ -58,13 +58,20 @@ func (s *shell) candidates(before []parse.Word, partial string) []string {
 	if err != nil {
 		return nil
 	}
+	if v, before, err = v.resolve(before[1:]); err != nil {
+		return nil
+	}
+	syntax := &v.Syntax
+	if v.subcommands != nil {
+		syntax = v.Union()
+	}
 	args := 0
 	options := true // no "--" seen yet
-	for i := 1; i < len(before); i++ {
+	for i := 0; i < len(before); i++ {
 		w := before[i]
 		switch {
 		case options && w.Bare && w.Text == "--":
-			if v.Program {
+			if syntax.Program {
 				return nil // what follows is a program's command line
 			}
 			options = false
@@ -73,7 +80,7 @@ func (s *shell) candidates(before []parse.Word, partial string) []string {
 			args++
 			continue
 		}
-		if o, err := v.Lookup(w.Text); err == nil && o[len(o)-1].Value != "" {
+		if o, err := syntax.Lookup(w.Text); err == nil && o[len(o)-1].Value != "" {
 			if i == len(before)-1 {
 				return optionValues(o[len(o)-1], partial)
 			}
@@ -82,11 +89,17 @@ func (s *shell) candidates(before []parse.Word, partial string) []string {
 	}
 	switch {
 	case options && strings.HasPrefix(partial, "-"):
-		return completed(partial, optionNames(v.AllOptions()))
+		return completed(partial, optionNames(syntax.AllOptions()))
 	case v.Name == "help" && args == 0:
 		return completed(partial, s.names())
-	case len(v.actions) > 0 && args == 0:
-		return completed(partial, v.actions)
+	case v.Name == "help" && args == 1:
+		if topic, err := s.find(before[len(before)-1].Text); err == nil {
+			return completed(partial, topic.subcommandNames())
+		}
+	case v.subcommands != nil:
+		return completed(partial, v.subcommandNames())
+	case v.choices != nil && args == 0:
+		return completed(partial, v.choices)
 	case v.takesFile(args):
 		return files(partial)
 	case v.Name == "kill-session" && args == 0:

@@ -15,42 +15,88 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 )
 
-var newPasswordOption = parse.Setting("", "new-password-file", "FILE", "add, password: read the new password from the file's first line instead of prompting")
+var (
+	newPasswordOption = parse.Setting("", "new-password-file", "FILE", "read the new password from the file's first line instead of prompting")
+	lifetimeOption    = parse.Setting("", "lifetime", "DURATION", "validity period (default 2160h, 90 days)")
+)
 
 func userVerb() *verb {
 	return &verb{
-		Syntax: parse.Syntax{
-			Name: "user", Args: "add|delete|list|password|token|rotate|role [NAME] [ROLE]…", ArgsMin: 1, ArgsMax: -1,
-			Options: []parse.Option{
-				newPasswordOption,
-				parse.Flag("", "no-password", "add: allow only token or client certificate logins"),
-				parse.Flag("", "no-roles", "role: remove all roles"),
-				parse.Flag("", "force", "role: move the user to another etcd keyspace although the old one has leases"),
-				parse.Setting("", "name", "TOKEN", "token, rotate: token name (default \"default\", or for rotate the token in use)"),
-				parse.Setting("", "lifetime", "DURATION", "token, rotate: validity period (default 2160h, 90 days)"),
-				parse.Setting("", "grace", "DURATION", "rotate: how long the previous secret stays valid (default 1h)"),
-				parse.Setting("", "output", "FILE", "token: write the token to a file that only you can read, instead of printing it"),
-				parse.Setting("", "revoke", "TOKEN", "token: revoke the named token"),
-			},
-		},
-		timeoutPerRequest: true, actions: []string{"add", "delete", "list", "password", "token", "rotate", "role"}, group: "Access",
+		Syntax:            parse.Syntax{Name: "user"},
+		timeoutPerRequest: true, changesAccess: true, group: "Access",
 		summary: "manage users, passwords, tokens and role assignments",
-		details: `add creates a user with the given roles. role replaces a user's roles, or prints them if none are
-given. token prints a new token for use with --token-file or COX_TOKEN_FILE; it is shown only once.
-A client certificate authenticates the user in its common name. New passwords are hashed locally
-before they are sent. With --namespace, only users whose roles lie within it can be changed.
-
-rotate prints a new secret for your own token. Unlike the rest, it needs no administrator rights.
-It extends the token only if you are a member of a namespace, and reports the expiry on stderr.
+		details: `A client certificate authenticates the user in its common name. New passwords are hashed locally
+before they are sent. With --namespace, only users whose roles lie within it can be changed. All
+subcommands but rotate need administrator rights.
 
   user add bob readers
   user role bob readers operators
+  user token ci --name builds --output ci.token`,
+		subcommands: []*verb{{
+			Syntax: parse.Syntax{
+				Name: "add", Args: "NAME [ROLE]…", ArgsMin: 1, ArgsMax: -1,
+				Options: []parse.Option{newPasswordOption, parse.Flag("", "no-password", "allow only token or client certificate logins")},
+			},
+			summary: "create a user with the given roles",
+			run:     onUser((*call).addUser),
+		}, {
+			Syntax:  parse.Syntax{Name: "delete", Args: "NAME", ArgsMin: 1, ArgsMax: 1},
+			summary: "delete a user",
+			run:     onUser((*call).deleteUser),
+		}, {
+			Syntax:  parse.Syntax{Name: "list"},
+			summary: "list the users with their roles and tokens",
+			run:     (*call).listUsers, readOnly: always,
+		}, {
+			Syntax: parse.Syntax{
+				Name: "password", Args: "NAME", ArgsMin: 1, ArgsMax: 1,
+				Options: []parse.Option{newPasswordOption},
+			},
+			summary: "change a user's password",
+			run:     onUser((*call).changePassword),
+		}, {
+			Syntax: parse.Syntax{
+				Name: "token", Args: "NAME", ArgsMin: 1, ArgsMax: 1,
+				Options: []parse.Option{
+					parse.Setting("", "name", "TOKEN", `token name (default "default")`),
+					lifetimeOption,
+					parse.Setting("", "output", "FILE", "write the token to a file that only you can read, instead of printing it"),
+					parse.Setting("", "revoke", "TOKEN", "revoke the named token"),
+				},
+			},
+			summary: "issue or revoke a token",
+			details: `Prints a new token for use with --token-file or COX_TOKEN_FILE. It is shown only once.
+
   user token ci --name builds --output ci.token
+  user token ci --revoke builds`,
+			run: onUser((*call).userToken),
+		}, {
+			Syntax: parse.Syntax{
+				Name: "rotate",
+				Options: []parse.Option{
+					parse.Setting("", "name", "TOKEN", "token name (default: the token in use)"),
+					lifetimeOption,
+					parse.Setting("", "grace", "DURATION", "how long the previous secret stays valid (default 1h)"),
+				},
+			},
+			summary: "print a new secret for your own token",
+			details: `Needs no administrator rights. It extends the token only if you are a member of a namespace, and
+reports the expiry on stderr.
+
   umask 077
   cox --token-file ci.token user rotate > new.token && mv new.token ci.token`,
-		run: runUser, changesAccess: true, readOnly: func(c *call) bool {
-			return c.Arg(0) == "list" || c.Arg(0) == "role" && len(c.Args) == 2 && !c.Has("no-roles")
-		},
+			run: (*call).rotateToken,
+		}, {
+			Syntax: parse.Syntax{
+				Name: "role", Args: "NAME [ROLE]…", ArgsMin: 1, ArgsMax: -1,
+				Options: []parse.Option{
+					parse.Flag("", "no-roles", "remove all roles"),
+					parse.Flag("", "force", "move the user to another etcd keyspace although the old one has leases"),
+				},
+			},
+			summary: "replace a user's roles, or print them if none are given",
+			run:     onUser((*call).userRoles), readOnly: printsRoles,
+		}},
 	}
 }
 
@@ -105,60 +151,38 @@ type newTokenRecord struct {
 
 func (r *newTokenRecord) PrintText(o *render.Output) { o.Printf("%s\n", r.Token) }
 
-// userOptions maps each option of the user command to the subcommands that accept it.
-var userOptions = map[string][]string{
-	newPasswordOption.Long: {"add", "password"}, "no-password": {"add"}, "no-roles": {"role"}, "force": {"role"},
-	"name": {"token", "rotate"}, "lifetime": {"token", "rotate"}, "grace": {"rotate"}, "revoke": {"token"}, "output": {"token"},
+// onUser returns the run function of a subcommand whose first argument is a user's name.
+func onUser(run func(c *call, name string) error) func(*call) error {
+	return func(c *call) error {
+		if err := access.CheckName(c.Args[0]); err != nil {
+			return c.Misuse("%s: %v", c.Name(), err)
+		}
+		return run(c, c.Args[0])
+	}
 }
 
-func runUser(c *call) error {
-	action, rest := c.Args[0], c.Args[1:]
-	if !slices.Contains(c.verb.actions, action) {
-		return c.Misuse("user subcommand must be add, delete, list, password, token, rotate or role, not %q", action)
-	}
-	for option, actions := range userOptions {
-		if c.Has(option) && !slices.Contains(actions, action) {
-			return c.Misuse("--%s is for user %s", option, strings.Join(actions, " and "))
-		}
-	}
+func printsRoles(c *call) bool { return len(c.Args) == 1 && !c.Has("no-roles") }
+
+func (c *call) userRoles(name string) error {
+	roles := c.Args[1:]
 	switch {
-	case (action == "list" || action == "rotate") && len(rest) > 0:
-		return c.Misuse("user %s takes no NAME", action)
-	case action == "rotate":
-		return c.rotateToken()
-	case action == "list":
-		return c.listUsers()
-	case len(rest) == 0:
-		return c.Misuse("user %s: NAME is missing", action)
-	case len(rest) > 1 && action != "add" && action != "role":
-		return c.Misuse("user %s takes one NAME", action)
+	case printsRoles(c):
+		return c.showUser(name)
+	case len(roles) > 0 && c.Has("no-roles"):
+		return c.Misuse("--no-roles cannot be used with ROLE")
 	}
-	if err := access.CheckName(rest[0]); err != nil {
-		return c.Misuse("user %s: %v", action, err)
+	return c.changeUser(name, "Changed the roles of "+name, roles, func(users admin.Users) error { return c.setRoles(users, name, roles) })
+}
+
+func (c *call) changePassword(name string) error {
+	password, err := c.newPassword(name)
+	if err != nil {
+		return err
 	}
-	name := rest[0]
-	switch action {
-	case "add":
-		return c.addUser(name, rest[1:])
-	case "role":
-		if len(rest) == 1 && !c.Has("no-roles") {
-			return c.showUser(name)
-		}
-		if len(rest) > 1 && c.Has("no-roles") {
-			return c.Misuse("--no-roles cannot be used with ROLE")
-		}
-		return c.changeUser(name, "Changed the roles of "+name, rest[1:], func(users admin.Users) error {
-			return c.setRoles(users, name, rest[1:])
-		})
-	case "password":
-		password, err := c.newPassword(name)
-		if err != nil {
-			return err
-		}
-		return c.changeUser(name, "Changed the password of "+name, nil, func(users admin.Users) error { return users.SetPassword(c.ctx, name, password) })
-	case "token":
-		return c.userToken(name)
-	}
+	return c.changeUser(name, "Changed the password of "+name, nil, func(users admin.Users) error { return users.SetPassword(c.ctx, name, password) })
+}
+
+func (c *call) deleteUser(name string) error {
 	users, err := c.usersFor(name)
 	if err != nil {
 		return err
@@ -248,7 +272,8 @@ func (c *call) setRoles(users admin.Users, name string, roles []string) error {
 	return nil
 }
 
-func (c *call) addUser(name string, roles []string) error {
+func (c *call) addUser(name string) error {
+	roles := c.Args[1:]
 	var password client.Secret
 	if !c.Has("no-password") {
 		var err error

@@ -14,14 +14,18 @@ import (
 type verb struct {
 	parse.Syntax
 	aliases []string
-	actions []string // subcommands accepted as the first argument, if any
+	choices []string // the values of the first argument, if they are a fixed set
 	where   availability
 
 	group   string // heading in the list of commands
 	summary string // one line, without a full stop
 	details string // what help COMMAND adds: rules and examples
 
-	run func(*call) error
+	// subcommands are selected by the first argument. Each has its own syntax, help and run, and
+	// inherits group, timeoutPerRequest and changesAccess.
+	subcommands []*verb
+
+	run func(*call) error // nil if a subcommand is required
 	// readOnly reports whether a call only reads, so that cox -r can make it use stale reads even
 	// though the verb has no --level option. It may be nil, which means false.
 	readOnly func(*call) bool
@@ -38,11 +42,6 @@ type verb struct {
 }
 
 func always(*call) bool { return true }
-
-// actionIs returns a predicate that matches calls whose first argument is one of actions.
-func actionIs(actions ...string) func(*call) bool {
-	return func(c *call) bool { return slices.Contains(actions, c.Arg(0)) }
-}
 
 // availability is where a verb can be used.
 type availability uint8
@@ -68,7 +67,7 @@ func allVerbs() []*verb {
 		versionVerb(), completionVerb(), helpVerb(),
 	}
 	for _, v := range verbs {
-		v.Global = globalOptions
+		v.link()
 	}
 	return verbs
 }
@@ -112,7 +111,6 @@ var foreignCommands = map[string]string{
 
 	"edit": "get prints a node's data and set replaces it; the console has an editor",
 	"cd":   noDirectory, "pwd": noDirectory,
-	"queue": "create -s /QUEUE/item- DATA appends a node; the Go package recipes has a work queue",
 
 	"ls2": "ls -s prints the stat as well",
 

@@ -28,6 +28,12 @@ func TestParse(t *testing.T) {
 		{`set /a "-v"`, []string{"/a", "-v"}, nil},
 		{"set /a -- -v", []string{"/a", "-v"}, nil},
 		{"set /a -", []string{"/a", "-"}, nil},
+		// That includes the place before a subcommand, even if a value looks like one.
+		{"queue --key take put q x", []string{"q", "x"}, map[string]string{"key": "take"}},
+		{"queue --json --all --to=b move a", []string{"a"}, map[string]string{"json": "", "all": "", "to": "b"}},
+		{"config -m get set a/ 1", []string{"a", "1"}, map[string]string{"comment": "get"}},
+		{"config -- set a -1", []string{"a", "-1"}, nil},
+		{`config "get" a`, []string{"a"}, nil},
 	}
 	for _, tt := range tests {
 		p, err := parseLine(t, tt.line)
@@ -51,6 +57,12 @@ func TestParseRefuses(t *testing.T) {
 		{"set -sv 3 /a b", "option -v takes a value and must stand alone"},
 		{"set /a b -v", "option -v takes a value: VERSION"},
 		{"get --stat=yes /a", "option --stat takes no value"},
+		{"queue length", "queue length: NAME is missing"},
+		{"queue lenght q", `queue has no subcommand "lenght": did you mean length?`},
+		{"barrier drop b", `barrier subcommand must be raise, wait or lift, not "drop"`},
+		{"queue --prority 1 put q x", "queue has no option --prority: did you mean --priority?"},
+		{"config get a -m x", "-m applies only to config set and rollback"},
+		{"session --ttl 1m", "--ttl applies only to session create"},
 		{"set -v 1 -v 2 /a b", "option -v is given twice"},
 	}
 	for _, tt := range tests {
@@ -72,13 +84,17 @@ func parseLine(t *testing.T, line string) (parse.Command, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return v.Parse(words[1:])
+	v, words, err = v.resolve(words[1:])
+	if err != nil {
+		return parse.Command{}, err
+	}
+	return v.Parse(words)
 }
 
 // Two options of one command must not have the same name, and each argument that must be given needs a name to ask for.
 func TestTableOfVerbs(t *testing.T) {
 	names := map[string]bool{}
-	for _, v := range allVerbs() {
+	for _, v := range withSubcommands(allVerbs()) {
 		for _, name := range append(v.aliases, v.Name) {
 			if names[name] {
 				t.Errorf("there are two commands %s", name)
@@ -94,10 +110,20 @@ func TestTableOfVerbs(t *testing.T) {
 				options[name] = true
 			}
 		}
+		// Options may precede the subcommand's name, so siblings must agree on how to skip them.
+		for _, sibling := range v.Family {
+			for _, a := range sibling.Options {
+				for _, b := range v.Options {
+					if a.Long == b.Long && (a.Short != b.Short || a.Value != b.Value) || a.Long != b.Long && a.Short != "" && a.Short == b.Short {
+						t.Errorf("--%s of %s conflicts with --%s of %s", a.Long, sibling.Name, b.Long, v.Name)
+					}
+				}
+			}
+		}
 		if len(strings.Fields(v.Args)) < v.ArgsMin {
 			t.Errorf("%s needs %d arguments, and its usage names them %q", v.Name, v.ArgsMin, v.Args)
 		}
-		if v.summary == "" || v.details == "" || v.group == "" || v.run == nil {
+		if v.summary == "" || v.details == "" && !strings.Contains(v.Name, " ") || v.group == "" || v.run == nil && v.subcommands == nil {
 			t.Errorf("%s is not complete", v.Name)
 		}
 	}

@@ -23,6 +23,9 @@ type Command struct {
 // Misuse returns a [*UsageError] that shows the command's usage.
 func (c *Command) Misuse(format string, args ...any) error { return c.syntax.Misuse(format, args...) }
 
+// Name returns the command's name, such as "get" or "queue put".
+func (c *Command) Name() string { return c.syntax.Name }
+
 // Has reports whether the option with this long name was given.
 func (c *Command) Has(long string) bool {
 	_, ok := c.Values[long]

@@ -6,7 +6,7 @@
 //
 // # Invariants
 //
-//   - Options may come before or after arguments, as in zkCli.
+//   - Options may come before or after arguments, as in zkCli, and also before a subcommand's name.
 //   - Text is accepted in any encoding and line ending that editors commonly produce. Ambiguous or
 //     corrupt text is rejected, with its position.
 //   - [Quote] formats any string so that [Split] reads it back as one word. The results of [Quote]

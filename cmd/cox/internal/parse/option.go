@@ -12,6 +12,11 @@ type Option struct {
 	Default, Env string // default value and environment variable; global options only
 }
 
+// isNamed reports whether name is the option's "--long" or "-s".
+func (o Option) isNamed(name string) bool {
+	return o.Short != "" && name == "-"+o.Short || name == "--"+o.Long
+}
+
 // WithDefault returns o with a default value.
 func (o Option) WithDefault(value string) Option {
 	o.Default, o.Help = value, o.Help+" (default "+value+")"

@@ -24,6 +24,9 @@ type Syntax struct {
 	// Options omits [JSON] and [Timeout], which every command accepts.
 	Options []Option
 	Global  []Option // the options that precede the command, for hints
+	// Family lists the subcommands of this command or, for a subcommand, of its parent. Their names
+	// include the parent's, as in "queue put".
+	Family []*Syntax
 }
 
 // A UsageError reports an invalid command line.
@@ -165,7 +168,7 @@ func (s *Syntax) checkDash(w Word) error {
 // Lookup finds the option "--long" or "-s", or the options of the bundle "-sw".
 func (s *Syntax) Lookup(name string) ([]Option, error) {
 	all := s.AllOptions()
-	if i := slices.IndexFunc(all, func(o Option) bool { return o.Short != "" && name == "-"+o.Short || name == "--"+o.Long }); i >= 0 {
+	if i := slices.IndexFunc(all, func(o Option) bool { return o.isNamed(name) }); i >= 0 {
 		return all[i : i+1], nil
 	}
 	letters := strings.TrimLeft(name, "-")
@@ -186,6 +189,9 @@ func (s *Syntax) Lookup(name string) ([]Option, error) {
 // unknownOption returns the usage error for an unknown option, with a hint about what to write
 // instead. name is the option as typed, and bare is the same without leading hyphens.
 func (s *Syntax) unknownOption(name, bare string) error {
+	if owners := s.owners(name); owners != "" {
+		return s.Misuse("%s applies only to %s", name, owners)
+	}
 	hint := "cox help " + s.Name + " lists its options"
 	if s.ArgsMax != 0 && !strings.HasPrefix(name, "--") {
 		hint = "to give it as an argument, quote it or write -- before it"

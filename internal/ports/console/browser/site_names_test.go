@@ -51,7 +51,7 @@ func definedNames(t *testing.T) []nameKind {
 		prefixed("Client.", inSource(t, `(?m)^  (?:async |get )?([a-z]\w*)[(<].*\): .* \{$`, "client/typescript/src/client.ts")),
 		prefixed("op.", inSource(t, `(?m)^export function (\w+)`, "client/typescript/src/op.ts")))
 	return []nameKind{
-		{"flags with their commands", "reference/cox", "cox queue --to", flags},
+		{"flags with their commands", "reference/cox", "cox queue move --to", flags},
 		{"flags", "settings|reference/cox", "--keep-going", bareFlags},
 		{"settings", "settings", "--history-age", settings},
 		{"variables", "settings|connecting|reference/(variables|coxswain)", "COXSWAIN_FENCE", variables},
@@ -131,7 +131,8 @@ func coxFlags(t *testing.T) (flags []string) {
 	for i, help := range strings.Split(readSource(t, "cmd/cox/testdata/help.txt"), "\n== cox help ") {
 		command := "cox "
 		if i > 0 {
-			command += strings.Fields(help)[0] + " "
+			name, _, _ := strings.Cut(help, "\n")
+			command += name + " "
 		}
 		flags = append(flags, prefixed(command, submatches(`(?m)^  (?:-\w,|   ) (--[\w-]+)`, help))...)
 	}

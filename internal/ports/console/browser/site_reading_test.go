@@ -63,9 +63,9 @@ func TestSiteReferencesAreComplete(t *testing.T) {
 			t.Errorf("%s shows the constructors of %v; want that of Client, and no internal ones", page, classes)
 		}
 	}
-	synopsis := text("cox.html", `document.querySelector("#cox-queue ~ .signature + .highlight").textContent`)
-	if !strings.Contains(synopsis, "move NAME ID|--all --to NAME") {
-		t.Errorf("the synopsis of cox queue lacks the flags of move:\n%s", synopsis)
+	synopsis := text("cox.html", `document.querySelector("#cox-queue-move ~ .signature").textContent`)
+	if !strings.Contains(synopsis, "move [OPTIONS] NAME ID|--all --to NAME") {
+		t.Errorf("the synopsis of cox queue move lacks its flags:\n%s", synopsis)
 	}
 	if stat := text("http/routes.html", `document.querySelector("#Stat + *").textContent`); !strings.Contains(stat, "the transaction that created the node") {
 		t.Errorf("the schema Stat does not describe its fields:\n%s", stat)
