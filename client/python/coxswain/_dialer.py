@@ -8,7 +8,7 @@ import asyncio
 import socket
 import ssl
 from collections.abc import Callable
-from typing import Any
+from typing import Any, cast
 from urllib.parse import unquote, urlsplit
 
 from aiohappyeyeballs import start_connection
@@ -23,6 +23,20 @@ def host_of(url: str) -> str:
     """Return the name or address to look up. An IPv6 zone is escaped in a URL."""
     host = urlsplit(url).hostname or ""
     return unquote(host) if "%25" in host else host
+
+
+class Dialed(asyncio.Protocol):
+    """The base of the protocols that a Dialer connects."""
+
+    _transport: asyncio.Transport
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+
+    def abort(self) -> None:
+        """Close the socket, if it is connected, without waiting for the server."""
+        if hasattr(self, "_transport"):
+            self._transport.abort()
 
 
 class Dialer:
@@ -40,7 +54,7 @@ class Dialer:
         if parts.port:
             self.authority += f":{parts.port}"
 
-    async def connect[P: asyncio.Protocol](self, protocol: Callable[[], P], tls: ssl.SSLContext | None) -> P:
+    async def connect[P: Dialed](self, protocol: Callable[[], P], tls: ssl.SSLContext | None) -> P:
         """Race the host's addresses. If the winner's TLS handshake fails, race the others."""
         options: dict[str, Any] = {"ssl": tls, "server_hostname": self.name} if self.scheme == "https" else {}
         addresses = sorted(await self._resolver.resolve(self._host), key=lambda each: each != self.address)
@@ -48,7 +62,7 @@ class Dialer:
             address, sock = await self._race(addresses)
             self.address = address
             try:
-                return (await asyncio.get_running_loop().create_connection(protocol, sock=sock, **options))[1]
+                return await _attach(protocol(), sock, options)
             except OSError:
                 addresses.remove(address)
                 if not addresses:
@@ -89,3 +103,12 @@ class Dialer:
                     self._resolver.demote(self._host, address)
             raise
         return opened[sock], sock
+
+
+async def _attach[P: Dialed](protocol: P, sock: socket.socket, options: dict[str, Any]) -> P:
+    try:
+        await asyncio.get_running_loop().create_connection(lambda: protocol, sock=sock, **options)
+    except asyncio.CancelledError:
+        protocol.abort()  # asyncio only begins a TLS shutdown, which could outlast the event loop
+        raise
+    return protocol

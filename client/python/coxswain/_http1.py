@@ -1,17 +1,16 @@
 """An HTTP/1.1 connection. General-purpose clients spend more CPU time on a write than the cluster."""
 
-import asyncio
-from typing import Literal, cast
+from typing import Literal
 
+from ._dialer import Dialed
 from ._exchange import BUFFER_BYTES, HEADER_BYTES_MAX, Exchange, Failure, failure_of
 
 
-class Http1(asyncio.Protocol):
+class Http1(Dialed):
     def __init__(self, authority: str) -> None:
         self.usable = True
         self.idle_since = 0.0  # set by its pool
         self._authority = authority
-        self._transport: asyncio.Transport
         self._exchange: Exchange | None = None
         self._requests = 0
         self._buffer = b""
@@ -39,10 +38,7 @@ class Http1(asyncio.Protocol):
     def close(self) -> None:
         self.usable = False
         self._exchange = None
-        self._transport.abort()
-
-    def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)
+        self.abort()
 
     def eof_received(self) -> None:
         self.usable = False

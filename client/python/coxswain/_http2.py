@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import Any, cast
+from typing import Any
 
 from h2 import events
 from h2.config import H2Configuration
@@ -15,6 +15,7 @@ from h2.errors import ErrorCodes
 from h2.exceptions import H2Error
 from h2.settings import SettingCodes
 
+from ._dialer import Dialed
 from ._exchange import ABORTED, HEADER_BYTES_MAX, Exchange, Failure, failure_of
 
 STREAM_WINDOW = 1 << 20  # the largest value, so that an event needs few round trips
@@ -57,7 +58,7 @@ class _Framing(H2Connection):
         return [], [event]
 
 
-class Http2(asyncio.Protocol):
+class Http2(Dialed):
     def __init__(self, scheme: str, authority: str, changed: Callable[[], None]) -> None:
         """changed is called when the server has accepted HTTP/2, and when the connection has ended."""
         self.established = False
@@ -66,7 +67,6 @@ class Http2(asyncio.Protocol):
         self._origin = {":scheme": scheme, ":authority": authority}
         self._changed = changed
         self._h2 = _Framing(H2Configuration(client_side=True, validate_outbound_headers=False))
-        self._transport: asyncio.Transport
         self._first_bytes = b""
         self._draining = False  # the server has sent GOAWAY
         self._streams: dict[int, _Stream] = {}
@@ -121,13 +121,13 @@ class Http2(asyncio.Protocol):
         if self.closed:
             return
         self.closed = True
-        self._transport.abort()
+        self.abort()
         for stream in self._streams.values():
             stream.exchange.fail(failure)
         self._changed()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast(asyncio.Transport, transport)
+        super().connection_made(transport)
         self._h2.initiate_connection()
         self._h2.update_settings(
             {

@@ -17,7 +17,7 @@ from typing import Any
 
 import pytest
 from conftest import in_loop
-from relay import relay, stop_listening
+from relay import listening, relay
 
 import coxswain
 from coxswain import Client, _blocking, _blocks, _entries, aio, testing
@@ -134,11 +134,8 @@ class Case:
             finally:
                 reply.close()
 
-        listener = await asyncio.start_server(accept, "127.0.0.1", 0)
-        try:
-            yield f"127.0.0.1:{listener.sockets[0].getsockname()[1]}"
-        finally:
-            await stop_listening(listener)
+        async with listening(accept) as address:
+            yield address
 
 
 async def run_case(case: Case, recipe: str, blocking: bool, gives_up: bool) -> None:

@@ -10,7 +10,7 @@ from unittest import mock
 
 import pytest
 from conftest import Cluster, in_loop, start_cluster
-from relay import Gate, relay
+from relay import Gate, listening, relay
 
 import coxswain
 from coxswain import _link, _nearest, _transport, aio
@@ -254,8 +254,8 @@ class Mock:
 
     @asynccontextmanager
     async def listen(self) -> AsyncIterator[str]:
-        async with await asyncio.start_server(self._serve, "127.0.0.1", 0) as server:
-            yield f"127.0.0.1:{server.sockets[0].getsockname()[1]}"
+        async with listening(self._serve) as address:
+            yield address
 
 
 async def call(client: aio.Client, path: str = "/v1/nodes/") -> None:

@@ -7,12 +7,13 @@ import subprocess
 import threading
 from collections.abc import AsyncIterator, Iterator
 from contextlib import AsyncExitStack, asynccontextmanager, contextmanager, suppress
+from itertools import count
 from pathlib import Path
 from typing import Any
 
 import pytest
 from conftest import Cluster, in_loop
-from relay import relay
+from relay import listening, relay
 
 from coxswain import AuthFailed, _concurrency, _link, _resolver, aio
 from coxswain._concurrency import NEARBY
@@ -167,17 +168,53 @@ async def test_failing_server_yields_to_another_address_of_its_name(
                 await client.get("/")
 
 
+def localhost_tls(pem: Path) -> ssl.SSLContext:
+    """Return a server's context with a new self-signed certificate, which is written to pem."""
+    flags = "-x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost"
+    command = ["openssl", "req", *flags.split(), "-addext", "subjectAltName=DNS:localhost"]
+    subprocess.run([*command, "-keyout", pem, "-out", pem], check=True, capture_output=True)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(pem)
+    return tls
+
+
+@in_loop
+async def test_cancelled_tls_connect_closes_its_socket(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    async def ignore(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.transport.pause_reading()  # type: ignore[attr-defined]
+        await asyncio.Event().wait()
+
+    async def race(addresses: list[Address]) -> tuple[Address, socket.socket]:
+        return addresses[0], sock
+
+    async with listening(ignore, tls=localhost_tls(tmp_path / "pem")) as address:
+        dialer = Dialer(f"https://{address}", Resolver())
+        monkeypatch.setattr(dialer, "name", "localhost")
+        monkeypatch.setattr(dialer, "_race", race)
+        tls = ssl.create_default_context(cafile=tmp_path / "pem")
+        for steps in count(1):
+            with socket.create_connection(("127.0.0.1", port_of(address))) as sock:
+                connecting = asyncio.create_task(dialer.connect(lambda: Http1("localhost"), tls))
+                for _ in range(steps):
+                    await asyncio.sleep(0)
+                if not connecting.cancel():
+                    connecting.result().close()
+                await asyncio.wait([connecting])
+                await asyncio.sleep(0)  # as in Transport.close
+                assert sock.fileno() == -1, f"open after {steps} steps"
+            if not connecting.cancelled():
+                break
+
+
 @few_and_many
 @in_loop
 async def test_absolute_name_over_tls(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, watches: int
 ) -> None:
     pem, names = tmp_path / "server.pem", set()
-    flags = "-x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=localhost"
-    command = ["openssl", "req", *flags.split(), "-addext", "subjectAltName=DNS:localhost"]
-    subprocess.run([*command, "-keyout", pem, "-out", pem], check=True, capture_output=True)  # noqa: ASYNC221
-    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    tls.load_cert_chain(pem)
+    tls = localhost_tls(pem)
     tls.set_alpn_protocols(["h2", "http/1.1"])
     tls.sni_callback = lambda _socket, name, _context: names.add(name)
     async with relay(cluster.addresses[0], deliver, tls=tls) as address:
