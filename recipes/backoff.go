@@ -13,6 +13,18 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
+const (
+	// backoffFactor is how much each conflict lengthens the delay before a retry, up to backoffMax.
+	// backoffMax is long enough to spread out a few thousand writers if a round trip takes a
+	// millisecond.
+	backoffFactor = 4
+	backoffMax    = 5 * time.Second
+
+	// rereadPause is the delay before retrying a rejected read. A few requests per second are
+	// harmless even during an election or overload.
+	rereadPause = 200 * time.Millisecond
+)
+
 // backoff spreads the retries of a compare-and-set. One writer wins per round trip, so n writers
 // that retry at once need n/2 attempts each. With a growing random delay they need about log n.
 // After the longest delay, a writer resets its backoff. Otherwise a writer that has waited for a

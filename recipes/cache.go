@@ -10,6 +10,10 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
+// cacheNodesMax is the default for [WithMaxNodes]. With 100-byte values that many nodes take
+// half a gigabyte, which is unlikely to be intended.
+const cacheNodesMax = 1 << 20
+
 // A Cache is an in-memory copy of a subtree. Reads take about a microsecond and do not contact the
 // service.
 //

@@ -6,6 +6,15 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
+const (
+	// changesBuffer is how many changes fit in the channel of [Changes].
+	changesBuffer = 16
+
+	// changesWaitingMax limits the cache changes queued for one reader. Beyond this limit,
+	// restarting the reader from a Reset is cheaper than delivering every change.
+	changesWaitingMax = 4096
+)
+
 // ChangeType is the type of a [Change].
 type ChangeType uint8
 

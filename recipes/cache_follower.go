@@ -9,6 +9,11 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
+// publishEvery is the number of events a cache applies between views during a burst. A view
+// shares its B-tree with the cache, so after each view the first change to a node copies a few
+// 500-byte B-tree nodes. That cost is small when amortized over this many events.
+const publishEvery = 256
+
 // follower keeps a [Cache]'s tree up to date. It is owned by [NewCache], then by the cache's
 // goroutine.
 //

@@ -14,6 +14,14 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
+const (
+	// relistPause is the initial delay before a cache or observation lists its tree again after
+	// falling behind or losing its session. It doubles up to relistPauseMax, because listing a
+	// large tree is the most expensive read and many processes may do it at once.
+	relistPause    = 50 * time.Millisecond
+	relistPauseMax = 10 * time.Second
+)
+
 // listUntilComplete lists the tree, publishes it, and applies the events received in the meantime.
 // It starts over if the watch overflowed, the service compacted its history, or the session was
 // renewed. Retries back off, because the tree may be changing faster than it can be listed.

@@ -12,14 +12,8 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
-var (
-	// ErrInvalid means that a value does not match its type or fails validation. The returned error
-	// also wraps the reason.
-	ErrInvalid = errors.New("invalid value")
-
-	// ErrNoVersion means that no value is set or the version is not in the history.
-	ErrNoVersion = errors.New("no such version")
-)
+// ErrNoVersion means that no value is set or the version is not in the history.
+var ErrNoVersion = errors.New("no such version")
 
 // A Config is a typed, versioned value with history and rollback. It suits widely watched data that
 // rarely changes, such as settings, feature flags and routing tables. Values are validated on both

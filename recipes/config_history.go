@@ -15,6 +15,24 @@ import (
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
+const (
+	// historyDefault is the default for [WithHistory]. It covers a few weeks of manual changes.
+	historyDefault = 50
+
+	// historyMax is the upper limit for [WithHistory]. Every config read lists the version names,
+	// which take 14 KB at this limit.
+	historyMax = 1000
+
+	// pruneMax limits the old versions deleted by one Set. A transaction allows 1000 operations.
+	pruneMax = 100
+
+	// takeoverBytesMax limits the combined size, in bytes, of the values in one Set transaction.
+	// Set normally saves a value that was written directly to the node as a version, but skips that
+	// if the total would exceed this limit. Requests are limited to 2 MiB, and a large old value
+	// must not prevent writing a new one.
+	takeoverBytesMax = 3 << 19
+)
+
 const versionPrefix = layout.VersionPrefix
 
 // versionRecord is the data of a version's node.
@@ -249,13 +267,4 @@ func numbers(names []string) []int64 {
 	}
 	slices.Sort(found)
 	return found
-}
-
-// marshal returns JSON in which <, > and & are not escaped, so that people can read it.
-func marshal(value any) ([]byte, error) {
-	var b bytes.Buffer
-	e := json.NewEncoder(&b)
-	e.SetEscapeHTML(false)
-	err := e.Encode(value)
-	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }

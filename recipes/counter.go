@@ -13,6 +13,11 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
+// counterConflictsMax is the number of conflicts after which a process joins a [Counter]'s wait
+// queue. An occasional collision resolves in fewer attempts. Joining earlier would be wasteful,
+// because queuing costs each process a write and a wakeup.
+const counterConflictsMax = 3
+
 // ErrOverflow means that the result is out of range. Nothing was written.
 var ErrOverflow = errors.New("overflow")
 

@@ -3,10 +3,16 @@ package recipes
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
+
+// counterTurnMax is how long a process waits in a [Counter]'s queue before assuming that its
+// predecessor is stuck and writing out of turn. It allows for 16 queued processes, even on a
+// slow disk.
+const counterTurnMax = time.Second
 
 // A counterTurn is a process's position in a counter's wait queue. The queue provides fairness and
 // is not needed for correctness.

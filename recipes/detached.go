@@ -11,6 +11,16 @@ import (
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 )
 
+const (
+	// withdrawGrace is how long a canceled call waits for its node to be deleted, which takes
+	// milliseconds while connected. After that the deletion continues in the background until a
+	// server is reached or the session ends.
+	withdrawGrace = 500 * time.Millisecond
+
+	// exportRetryPause is the delay between delete attempts while the client is being exported.
+	exportRetryPause = 50 * time.Millisecond
+)
+
 // A canceled call must leave no nodes behind, so nodes are created and deleted in goroutines that
 // ignore cancellation. These goroutines only call the client, so they exit at the latest when the
 // session ends or the client is closed.

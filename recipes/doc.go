@@ -103,5 +103,5 @@
 // Files are named after their recipe, as in cache.go and cache_view.go. Shared code is in hold.go,
 // line.go, line_read.go and line_waiter.go (wait queues), node.go and detached.go
 // (cancellation-safe creation and deletion), atomicnode.go and backoff.go (compare-and-set),
-// latest.go and watchednode.go (value tracking), errors.go and limits.go.
+// latest.go and watchednode.go (value tracking), encoding.go and errors.go.
 package recipes

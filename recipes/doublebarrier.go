@@ -14,6 +14,10 @@ import (
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
+// barrierMembersMax is the member limit of a [DoubleBarrier]. A transaction allows 1000
+// operations, and starting a generation takes one per member plus one.
+const barrierMembersMax = 999
+
 // A DoubleBarrier synchronizes the start and end of a step across n processes. None starts until n
 // have entered, and none proceeds until all have left. It can be reused by successive generations.
 //

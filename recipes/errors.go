@@ -18,6 +18,10 @@ var (
 
 	// ErrReleased means that the caller released or closed the resource.
 	ErrReleased = errors.New("released")
+
+	// ErrInvalid means that a value does not match its type or fails validation. The returned error
+	// also wraps the reason.
+	ErrInvalid = errors.New("invalid value")
 )
 
 // An Error records a failed recipe operation and wraps its cause.
@@ -73,6 +77,11 @@ func failedWaiting(c *client.Client, op, path string, err error) error {
 // session ended, leaving nothing to release.
 func isGone(err error) bool {
 	return errors.Is(err, client.ErrNoNode) || errors.Is(err, client.ErrMismatch) || errors.Is(err, client.ErrSessionExpired)
+}
+
+// isFull reports whether a write was rejected because it needs space.
+func isFull(err error) bool {
+	return errors.Is(err, client.ErrNoSpace) || errors.Is(err, client.ErrQuotaExceeded)
 }
 
 // isConflict reports whether a transaction failed because of a concurrent change.

@@ -15,6 +15,15 @@ import (
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
+const (
+	// explainMax limits the nodes listed for an explanation. It exceeds any practical number of
+	// waiters.
+	explainMax = 10_000
+
+	// limitBytes is the maximum size of a semaphore node's data, the permit count in decimal.
+	limitBytes = 32
+)
+
 // A Purpose describes how a node is used, as inferred from its kind and children.
 type Purpose string
 

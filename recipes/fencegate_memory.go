@@ -9,6 +9,10 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
+// gateResourcesMax limits the resources a [MemoryGate] tracks, to about 10 MB with 50-byte
+// names.
+const gateResourcesMax = 1 << 16
+
 // A MemoryGate is an in-memory [FenceGate] for resources accessed through a single process.
 // [MemoryGate.Do] makes the check and action atomic, so an old holder's action never follows a
 // newer holder's.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net/url"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
@@ -89,15 +88,4 @@ func (g *ZnodeGate) read(ctx context.Context, path string) (marks, client.WriteO
 	var m marks
 	err = json.Unmarshal(n.Data, &m)
 	return m, client.IfMzxid(n.Stat.Mzxid), err
-}
-
-// escapeName URL-escapes text for use as a node name.
-func escapeName(text string) string { return url.PathEscape(text) }
-
-// unescapeName reverses [escapeName]. A name with invalid escapes is returned unchanged.
-func unescapeName(name string) string {
-	if text, err := url.PathUnescape(name); err == nil {
-		return text
-	}
-	return name
 }

@@ -9,6 +9,15 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
+const (
+	// leaseMarginDivisor allows for clock drift: the holder gives up a lease 1/8 of its duration
+	// before the service does. Package session uses the same margin and explains it.
+	leaseMarginDivisor = 8
+
+	// leaseLookEvery bounds how late a lease's expiry is noticed after a system suspend.
+	leaseLookEvery = time.Second
+)
+
 // A LeaseHold represents ownership of a [Lease] and provides the same methods as [Hold]. It becomes
 // permanently invalid when it is released, it lapses, or a renewal finds its node deleted. Unless
 // released, a lapsed lease blocks others until the service deletes the node.

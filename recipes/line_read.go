@@ -12,6 +12,14 @@ import (
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
+const (
+	// linePage is the number of names that one read of a wait queue returns. Other libraries' names
+	// do not sort by sequence number and must all be read, so the page size grows up to linePageMax
+	// while a listing finds such names.
+	linePage    = 32
+	linePageMax = 1 << 12
+)
+
 // A lineSample is the subset of a wait queue needed to choose which contender to wait for. It
 // covers the contenders ahead of a given position. For each name prefix, such as "lock-" or
 // "read-", it contains at least the first and the last of those contenders. Its size does not grow

@@ -9,6 +9,11 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
+// wakeMin is the minimum number of waiters worth waking with an extra write; see [wake]. A
+// single waiter needs no such write, because it wakes when its predecessor leaves the wait
+// queue.
+const wakeMin = 2
+
 // wake wakes the waiters that can proceed concurrently with the caller. Each waiter watches its own
 // node, so wake rewrites those nodes in one background transaction. That write is only an
 // optimization: without it, each waiter wakes when its predecessor leaves, which takes one commit

@@ -17,6 +17,17 @@ import (
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
+const (
+	// rememberMax is the longest a [Once] can retain a result: the maximum node TTL, 34 years.
+	rememberMax = (1<<40 - 1) * time.Millisecond
+
+	// storeRetryPause is the delay between attempts to store a result that was rejected by a quota,
+	// a full cluster or throttling. storeWaitMax is how long [Once.Do] waits for those attempts
+	// before it returns the error. It is longer than a burst of load lasts.
+	storeRetryPause = time.Second
+	storeWaitMax    = 10 * time.Second
+)
+
 // Once runs a step once per key across all processes and retains the result for a fixed time.
 // Typical uses are payments keyed by order number, message deduplication, and jobs scheduled on
 // every machine.

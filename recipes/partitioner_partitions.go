@@ -13,6 +13,10 @@ import (
 	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 )
 
+// partitionRetry is the delay before a member retries a rejected read or lock. The usual
+// causes, such as too many ephemeral nodes, do not clear within milliseconds.
+const partitionRetry = 500 * time.Millisecond
+
 // Partitions delivers the partitions assigned to one [Partitioner] member. It runs one goroutine,
 // plus one per owned or pending partition, and is safe for concurrent use.
 type Partitions struct {

@@ -17,6 +17,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
+// keyKeepDefault is the default for [Key]. It matches Amazon SQS, and covers a producer's retries.
+const keyKeepDefault = 5 * time.Minute
+
 // A Queue is a work queue with at-least-once delivery. Each item is delivered to one consumer at a
 // time until acknowledged. Items are ordered by priority, then by when they became available.
 //

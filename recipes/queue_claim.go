@@ -18,6 +18,24 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
+const (
+	// queuePageMin is the minimum size of the second page of items that a consumer reads. The first
+	// page suffices unless the server lists nodes that are not ready items. Each further page is
+	// larger, up to queuePageMax.
+	queuePageMin = 16
+	queuePageMax = 1 << 12
+
+	// queueTicketAttempts is how many times a consumer tries for the item assigned to its ticket
+	// before it claims the first free item instead. With backoff, these attempts last as long as a
+	// few dozen round trips.
+	queueTicketAttempts = 4
+
+	// claimWatchDelay is how long a worker's job runs before the worker watches its claim for
+	// deletion by an operator. Short jobs thus save a request and an event. The expiry of the
+	// session is detected without that watch.
+	claimWatchDelay = 25 * time.Millisecond
+)
+
 // If all consumers claim the first free items, only one succeeds per round trip. After a collision
 // each consumer therefore creates a ticket, an ephemeral sequential node that says how many items it
 // wants, and skips the items that the earlier tickets want. The transaction that claims the items

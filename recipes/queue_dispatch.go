@@ -12,6 +12,10 @@ import (
 	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 )
 
+// gatherWait is how long a worker lets a new batch of jobs run before its next exchange, unless
+// they all finish. Otherwise the first short job to finish would split each batch.
+const gatherWait = time.Millisecond
+
 // A dispatcher fills a worker's slots. It acknowledges the finished jobs and claims their successors
 // in one exchange. At most one exchange that takes and one that acknowledges are in flight, so jobs
 // that finish meanwhile form the next batch. A worker never claims a job that it cannot start.

@@ -6,6 +6,9 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
+// queuePollers is how many of a session's waiting consumers poll each queue.
+const queuePollers = 8
+
 // A session's waiting consumers die together, so a few of them can poll a queue for all. The counts
 // are global because the HTTP gateway creates a Queue for each request.
 var pollers = struct {

@@ -20,6 +20,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/clientside/writekey"
 )
 
+// scheduleOverdue is how late a schedule must be to count as overdue.
+const scheduleOverdue = time.Minute
+
 // A schedule has three nodes. They are below the items node, so that whoever may retry an item may
 // also run a schedule.
 //

@@ -16,6 +16,18 @@ import (
 	"github.com/coxswain-io/coxswain/internal/clientside/writekey"
 )
 
+const (
+	// scheduleRunsMax limits the schedules that one take runs before it claims an item.
+	scheduleRunsMax = 16
+
+	// scheduleRecheck is the longest a consumer sleeps for a schedule, in case its clock is set.
+	scheduleRecheck = time.Minute
+
+	// The pause after a schedule's item was rejected doubles from schedulePauseMin to schedulePauseMax.
+	schedulePauseMin = time.Second
+	schedulePauseMax = 30 * time.Second
+)
+
 // runSchedules adds the items that are due, and returns when to call it again, or zero if the queue
 // has no schedule. It fails only if it cannot list the cursors. A server's clock decides what is due,
 // so that a worker with a fast clock cannot run a schedule early.

@@ -11,6 +11,11 @@ import (
 	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 )
 
+// queuePollInterval is how often waiting consumers poll for items, at the cost of one local
+// read each. Only the first waiting consumer watches the items, so this interval bounds how
+// long an item waits if that consumer has died.
+const queuePollInterval = time.Second
+
 // takeOrWait blocks until it has claimed an item.
 func (t *taker) takeOrWait(ctx context.Context) ([]*Delivery, error) {
 	jobs, err := retryFrozen(ctx, "take", t.path, t.proxy == nil, func() ([]*Delivery, error) {

@@ -17,6 +17,19 @@ import (
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 )
 
+const (
+	// stopTimeoutDefault is below 30 s because Kubernetes kills a process 30 s after asking it to
+	// stop.
+	stopTimeoutDefault = 25 * time.Second
+
+	// workerPause keeps a worker from spinning if it cannot take a job, or cannot delay one.
+	workerPause = time.Second
+
+	// suspectPause is the longest a worker stops taking jobs while it runs a job that may have
+	// crashed an earlier worker.
+	suspectPause = 10 * time.Second
+)
+
 // WorkerOptions configures [Queue.Consume]. A zero field selects its default.
 type WorkerOptions struct {
 	// Concurrency is how many jobs run at a time. The default is one.

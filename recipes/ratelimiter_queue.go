@@ -10,6 +10,10 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
+// bucketPauseMax is the longest a waiting process goes without rereading the bucket. In the
+// meantime, other processes may have refunded tokens or changed the limit.
+const bucketPauseMax = 10 * time.Second
+
 // refundGrace is how long a canceled Wait delays its return, so that its refund is sent even if the
 // program then closes its client.
 const refundGrace = 20 * time.Millisecond

@@ -28,11 +28,6 @@ var (
 // record does not grow. All releases treat an unknown health value as critical.
 const healthFailing Health = "failing"
 
-// isFull reports whether a write was rejected because it needs space.
-func isFull(err error) bool {
-	return errors.Is(err, client.ErrNoSpace) || errors.Is(err, client.ErrQuotaExceeded)
-}
-
 // InstanceRecord manages the node of a service instance for a session that outlives a process, such
 // as an HTTP session. Unlike an [Instance] it keeps no state and runs no goroutine: each method
 // reads the node and writes through the given commit function.

@@ -10,6 +10,10 @@ import (
 	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 )
 
+// removalPauseMax is the longest delay between attempts to delete a node, if the service rejects
+// them. It bounds how long the node blocks others once the cause is gone.
+const removalPauseMax = 5 * time.Second
+
 // ensureRemoved runs remove, which deletes nodes and is safe to repeat, and returns its error. If
 // the service rejects it, the attempts continue in the background until the nodes are gone or their
 // session has ended. An abandoned node would block the other contenders.

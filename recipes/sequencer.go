@@ -9,6 +9,18 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
+const (
+	// rangesMax limits the numbers a [Sequencer] allocates in ranges. The numbers issued singly are
+	// counted by a node's version, which stays below a quarter of rangesMax for many years. The sum
+	// of the two counts therefore fits in an int64.
+	rangesMax = 1 << 62
+
+	// rangeIncrMax is the largest range reserved with a server-side increment, which cannot enforce
+	// rangesMax. At this size, concurrent increments cannot overshoot rangesMax far enough to
+	// overflow.
+	rangeIncrMax = 1 << 32
+)
+
 // A Sequencer issues unique numbers across processes, starting at 1.
 //
 //	/ids/orders       persistent; data "500" counts numbers issued in ranges

@@ -15,6 +15,15 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
+const (
+	// participantsMax is the participant limit of a [TwoPhase]. The commit checks every vote and
+	// writes the decision in one transaction, which allows 1000 operations.
+	participantsMax = 990
+
+	// decisionPollInterval is how often a [TwoPhase] rereads a node that it cannot watch.
+	decisionPollInterval = time.Second
+)
+
 // TwoPhase implements two-phase commit: either all participants apply a transaction to their
 // resources or none does, despite crashes. The service stores all durable state and any process can
 // perform any step, so a failed coordinator does not block progress.
