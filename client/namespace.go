@@ -141,6 +141,9 @@ func (c *Client) namespaces(ctx context.Context, path string, opts []ReadOption)
 // A UsageReport is the result of [Client.Usage].
 type UsageReport = wire.UsageReport
 
+// A TrafficSample summarizes the requests that completed in one interval of a [UsageReport].
+type TrafficSample = wire.TrafficSample
+
 // Usage returns the 100 fullest readable quotas in c's view, and the last five minutes of traffic
 // on the connected server. If the view is in a namespace, only the traffic of that namespace's
 // members is counted. Traffic is omitted if the client may not read the namespace's root or, for a

@@ -209,8 +209,8 @@ var blockingCalls = []subject{
 	}, calls{"Release": {}}},
 	{"Queue/filled", func(s *scene) any { return filledQueue(s) }, calls{
 		"Put": {someData}, "PutAfter": {time.Hour, someData}, "Len": {}, "Items": {}, "Consumers": {}, "TryTake": {},
-		"Cancel": {firstItem}, "CancelThrough": {sceneCommit, firstItem},
-		"Move": {firstItem, "/other"}, "Consume": {finishJob, recipes.WorkerOptions{StopTimeout: idleAt}},
+		"Cancel": {firstItem},
+		"Move":   {firstItem, "/other"}, "Consume": {finishJob, recipes.WorkerOptions{StopTimeout: idleAt}},
 		"Pause": {}, "Paused": {}, "Resume": {}, "ExchangeFor": {recipes.Exchange{Take: 2}, rivalCommit},
 	}},
 	{"Queue/failed", func(s *scene) any {

@@ -29,6 +29,8 @@ const (
 )
 
 // ParseLibrary returns the library with the given name.
+//
+// Unstable: not for applications; it may change in any release.
 func ParseLibrary(name string) (Library, error) {
 	if !slices.Contains(layout.Libraries, name) {
 		return "", fmt.Errorf("unknown library %q; use one of %s", name, strings.Join(layout.Libraries, ", "))

@@ -112,6 +112,8 @@ type configChange struct {
 
 // CommitWith writes the change through commit. Pass [Hold.Commit] to change a config only while a
 // lock is held.
+//
+// Unstable: not for applications; it may change in any release.
 func CommitWith(commit CommitFunc) ConfigSetOption {
 	return func(ch *configChange) { ch.commit = commit }
 }

@@ -10,7 +10,7 @@ import (
 
 // Delete removes the value and its history, or returns [ErrNoVersion] if there is neither. If the
 // node has other children, such as nested configs, they are kept and the node is emptied instead.
-// [IfCurrent] and [CommitWith] apply as in [Config.Set].
+// [IfCurrent] applies as in [Config.Set].
 //
 // A history of the default length is deleted atomically with the value. A much longer history is
 // deleted in several transactions, oldest versions first, so a Delete that fails may already have

@@ -29,6 +29,8 @@ func ExplainTree(ctx context.Context, c *client.Client, path string) ([]Explanat
 
 // ExplainTreeUpTo is like [ExplainTree] in bounded memory. It fails with [client.ErrTooMany] if the
 // holders, waiters and their ancestors are more than limit nodes.
+//
+// Unstable: not for applications; it may change in any release.
 func ExplainTreeUpTo(ctx context.Context, c *client.Client, path string, limit int) ([]Explanation, error) {
 	tree, missing, zxid, err := findNodes(ctx, c, path, wire.FindTransient, limit)
 	truncated := errors.Is(err, client.ErrTooMany)

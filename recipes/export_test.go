@@ -2,6 +2,7 @@ package recipes
 
 import (
 	"context"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 )
@@ -21,4 +22,9 @@ func SampleLine(ctx context.Context, c *client.Client, line, before string) ([]s
 // BeforeTimers returns h as it is right after a process pause, when no timer has canceled its context.
 func BeforeTimers(h *Hold) *Hold {
 	return &Hold{c: h.c, nodes: h.nodes, ctx: context.WithoutCancel(h.ctx)}
+}
+
+// RetryOps lets tests change the item between the read and the write of [Delivery.Retry].
+func (q *Queue) RetryOps(ctx context.Context, claim string, delay time.Duration) ([]client.Op, error) {
+	return q.retryOps(ctx, claim, delay)
 }

@@ -86,8 +86,7 @@ func (l *Lock) TryAcquire(ctx context.Context) (*Hold, error) {
 // Resume adopts a lock from a session transferred by [client.Client.Export]. node is the previous
 // owner's [Hold.Path], and the fencing token is preserved. If that owner was still waiting, Resume
 // blocks like [Lock.Acquire]. On failure the node remains in place unless it was lost, and Resume
-// may be retried. A reader or downgraded writer does not become exclusive by being resumed. To
-// adopt a reader's node, use [FindTicket] and [Ticket.Await].
+// may be retried. A reader or downgraded writer does not become exclusive by being resumed.
 //
 // It returns [ErrLost] if the session has no such node in the queue, [client.ErrBadArguments] for a
 // multi-lock, and otherwise fails like Acquire.

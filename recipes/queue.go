@@ -90,6 +90,8 @@ func NewQueue(c *client.Client, path string) *Queue { return &Queue{c: c, path: 
 
 // Through returns a view of q whose Cancel, Move, Requeue, Pause, Resume, Schedule and Unschedule
 // make their change through commit. They may call it more than once, until a call succeeds.
+//
+// Unstable: not for applications; it may change in any release.
 func (q *Queue) Through(commit CommitFunc) *Queue {
 	return &Queue{c: q.c, path: q.path, commit: commit}
 }

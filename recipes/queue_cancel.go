@@ -40,12 +40,6 @@ func (q *Queue) Cancel(ctx context.Context, id string, guards ...client.WriteOpt
 	}
 }
 
-// CancelThrough is like [Queue.Cancel], but writes through commit, which it may call more than
-// once.
-func (q *Queue) CancelThrough(ctx context.Context, commit CommitFunc, id string, guards ...client.WriteOption) error {
-	return q.Through(commit).Cancel(ctx, id, guards...)
-}
-
 // locate returns the current path of an item. id is its ID or path, or the last component of either.
 //
 // It looks under the original name first, which an item never gets back. It looks among the retry

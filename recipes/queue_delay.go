@@ -71,7 +71,7 @@ func (q *Queue) PutAfterOps(key string, delay time.Duration, data []byte, option
 // path and its place in the queue, and the delay adds one to its delivery count.
 func (d *Delivery) Retry(ctx context.Context, delay time.Duration) error {
 	d.triedToEnd.Store(true)
-	ops, err := d.queue.RetryOps(ctx, d.Path(), delay)
+	ops, err := d.queue.retryOps(ctx, d.Path(), delay)
 	if err != nil {
 		return err
 	}
@@ -79,10 +79,10 @@ func (d *Delivery) Retry(ctx context.Context, delay time.Duration) error {
 	return err
 }
 
-// RetryOps returns the operations of [Delivery.Retry] for the item with the given [Item.Claim]. The
+// retryOps returns the operations of [Delivery.Retry] for the item with the given [Item.Claim]. The
 // caller must put a check of the claim node's czxid before these operations in the transaction.
-// RetryOps fails with [ErrLost] if the item is gone.
-func (q *Queue) RetryOps(ctx context.Context, claim string, delay time.Duration) ([]client.Op, error) {
+// retryOps fails with [ErrLost] if the item is gone.
+func (q *Queue) retryOps(ctx context.Context, claim string, delay time.Duration) ([]client.Op, error) {
 	if err := errors.Join(q.checkClaim("retry", claim), q.checkDelay("retry", delay)); err != nil {
 		return nil, err
 	}

@@ -13,6 +13,8 @@ import (
 
 // An Exchange acknowledges a worker's finished items and claims items for its free slots, normally
 // in one write. [Queue.Consume] makes them by itself.
+//
+// Unstable: not for applications; it may change in any release.
 type Exchange struct {
 	Ack  []Item // at most 256; only Claim and Fence are used
 	Take int    // the most items to claim
@@ -28,6 +30,8 @@ type Exchange struct {
 //
 // ackErrs has an element for each of e.Ack: nil, a wrapped [ErrLost], or an error from commit. A
 // rejected acknowledgment affects neither the others nor the claims. err concerns only the claims.
+//
+// Unstable: not for applications; it may change in any release.
 func (q *Queue) ExchangeFor(ctx context.Context, e Exchange, commit CommitFunc) (taken []Item, ackErrs []error, err error) {
 	var claims []node
 	for _, item := range e.Ack {

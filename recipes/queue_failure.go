@@ -68,6 +68,8 @@ func (d *Delivery) Postpone(ctx context.Context, delay time.Duration) error {
 //
 // PutBack ends the delivery and fails as [Delivery.Ack] does. If the item cannot be moved to the
 // failed queue, PutBack logs that to [slog.Default] and delays it.
+//
+// Unstable: not for applications; it may change in any release.
 func (d *Delivery) PutBack(ctx context.Context, cause error, options WorkerOptions) (failed bool, _ error) {
 	policy, err := options.policy(d.queue)
 	if err != nil {

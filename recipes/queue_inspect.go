@@ -29,7 +29,7 @@ const (
 
 // An ItemInfo describes an item in a queue.
 type ItemInfo struct {
-	Name     string      // identifies the item to [Queue.DueOps] and [Queue.Cancel]
+	Name     string      // identifies the item to [Queue.Cancel]
 	Path     string      // node that holds the item's data
 	Stat     client.Stat // metadata of the node at Path
 	State    ItemState
@@ -130,6 +130,8 @@ func (q *Queue) Consumers(ctx context.Context) (int64, error) {
 
 // DueOps returns the operations that end the delay of the item with the given [ItemInfo.Name].
 // Their transaction fails with [client.ErrNoNode] if the item is gone or not delayed.
+//
+// Unstable: not for applications; it may change in any release.
 func (q *Queue) DueOps(name string) ([]client.Op, error) {
 	path, err := q.itemPath("make due", name)
 	if err != nil {
@@ -155,6 +157,8 @@ const (
 //
 // complete is false if nodes were unreadable, or if the search stopped after 20,000 nodes other
 // than items and idle queues. It fails like [client.Client.List], except that root need not exist.
+//
+// Unstable: not for applications; it may change in any release.
 func FindQueues(ctx context.Context, c *client.Client, root string) (paths []string, complete bool, err error) {
 	found, missing := map[string]bool{}, missingChildren{}
 	var asOf client.Zxid

@@ -14,6 +14,8 @@ import (
 // An Item is a queue item that a session has claimed. It is to a [Delivery] what a [Ticket] is to a
 // [Hold]: it runs no goroutine and does not detect the loss of its claim. Deleting the node at
 // Claim requeues the item.
+//
+// Unstable: not for applications; it may change in any release.
 type Item struct {
 	Path    string      // see [Delivery.ItemPath]
 	Claim   string      // the path of the ephemeral node
@@ -29,6 +31,8 @@ func (i Item) ID() string { return queueitem.ID(i.Path) }
 // behalf of another session by writing the claim through commit. The consumer and ticket nodes,
 // which are needed only during the call, belong to the session of q's client, so they do not
 // outlive this process.
+//
+// Unstable: not for applications; it may change in any release.
 func (q *Queue) TakeFor(ctx context.Context, wait bool, commit CommitFunc) (Item, error) {
 	taken, _, err := q.ExchangeFor(ctx, Exchange{Take: 1, Wait: wait}, commit)
 	if len(taken) == 0 {
@@ -39,6 +43,8 @@ func (q *Queue) TakeFor(ctx context.Context, wait bool, commit CommitFunc) (Item
 
 // Claimed returns the item that the client's session claimed in transaction fence. It fails with
 // [ErrLost] if that claim no longer exists.
+//
+// Unstable: not for applications; it may change in any release.
 func (q *Queue) Claimed(ctx context.Context, fence client.Zxid) (Item, error) {
 	items, err := q.AllClaimed(ctx, fence)
 	if len(items) == 0 {
@@ -49,6 +55,8 @@ func (q *Queue) Claimed(ctx context.Context, fence client.Zxid) (Item, error) {
 
 // AllClaimed returns the items that the client's session claimed in transaction fence and still
 // holds.
+//
+// Unstable: not for applications; it may change in any release.
 func (q *Queue) AllClaimed(ctx context.Context, fence client.Zxid) (items []Item, _ error) {
 	claims, err := q.c.Ephemerals(ctx, q.items(), linearizable)
 	if err != nil {
@@ -72,6 +80,8 @@ func (q *Queue) AllClaimed(ctx context.Context, fence client.Zxid) (items []Item
 
 // AckOp returns the operation that removes the item with the given [Item.Claim]. The caller must
 // put a check of the claim node's czxid before this operation in the transaction.
+//
+// Unstable: not for applications; it may change in any release.
 func (q *Queue) AckOp(claim string) (client.Op, error) {
 	if err := q.checkClaim("ack", claim); err != nil {
 		return client.Op{}, err

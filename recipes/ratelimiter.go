@@ -141,6 +141,8 @@ func (l *RateLimiter) Wait(ctx context.Context, n int) error {
 // as the HTTP gateway. It blocks if they are available within wait, which may be 0. Otherwise it takes
 // none, and returns a positive estimate of when they will be available. It does not log a stored
 // limit that differs from the given one, and fails like [RateLimiter.Allow].
+//
+// Unstable: not for applications; it may change in any release.
 func TakeTokens(ctx context.Context, c *client.Client, path string, rate float64, burst, n int, wait time.Duration) (retryAfter time.Duration, _ error) {
 	l := NewRateLimiter(c, path, rate, burst)
 	l.quiet.Store(true)

@@ -162,6 +162,8 @@ func (r *Registry) LookupAll(ctx context.Context) ([]ServiceInstance, error) {
 
 // InstancesIn is like [Registry.Lookup] but reads the service at path from v, so that a single
 // [Cache] of the registry can track all services.
+//
+// Unstable: not for applications; it may change in any release.
 func InstancesIn(v View, path string) []ServiceInstance { return instancesOf(path, v.Children(path)) }
 
 // instancesOf returns the instances among the nodes of a service.

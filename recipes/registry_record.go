@@ -17,9 +17,13 @@ import (
 
 var (
 	// ErrRegistered means that another session has registered the instance.
+	//
+	// Unstable: not for applications; it may change in any release.
 	ErrRegistered = errors.New("registered by another session")
 
 	// ErrNotRegistered means that the session has not registered the instance.
+	//
+	// Unstable: not for applications; it may change in any release.
 	ErrNotRegistered = errors.New("this session has not registered this instance")
 )
 
@@ -31,6 +35,8 @@ const healthFailing Health = "failing"
 // InstanceRecord manages the node of a service instance for a session that outlives a process, such
 // as an HTTP session. Unlike an [Instance] it keeps no state and runs no goroutine: each method
 // reads the node and writes through the given commit function.
+//
+// Unstable: not for applications; it may change in any release.
 type InstanceRecord struct {
 	c     *client.Client
 	path  string
@@ -38,10 +44,14 @@ type InstanceRecord struct {
 }
 
 // NoSession is the owner of a persistent instance, which stays registered until it is deleted.
+//
+// Unstable: not for applications; it may change in any release.
 const NoSession client.SessionID = 0
 
 // Record returns the record of instance id of a service, as owned by a session or [NoSession]. It
 // does not contact the service. An invalid name or id is a client.ErrBadArguments.
+//
+// Unstable: not for applications; it may change in any release.
 func (r *Registry) Record(name, id string, owner client.SessionID) (InstanceRecord, error) {
 	path, err := r.servicePath("register", name)
 	if err == nil {
@@ -54,6 +64,8 @@ func (r *Registry) Record(name, id string, owner client.SessionID) (InstanceReco
 func (r InstanceRecord) Path() string { return r.path }
 
 // InstanceSpec is the argument of [InstanceRecord.Put].
+//
+// Unstable: not for applications; it may change in any release.
 type InstanceSpec struct {
 	Address  string
 	Tags     []string

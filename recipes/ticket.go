@@ -15,6 +15,8 @@ import (
 
 // CommitFunc applies operations as one transaction. [client.Client.Multi] and [Hold.Commit] are
 // CommitFuncs. Methods that accept one let the caller add guards to their write.
+//
+// Unstable: not for applications; it may change in any release.
 type CommitFunc func(ctx context.Context, ops ...client.Op) ([]client.Result, error)
 
 // A Ticket is a session's node in a lock, election or semaphore, as either a holder or a waiter.
@@ -22,6 +24,8 @@ type CommitFunc func(ctx context.Context, ops ...client.Op) ([]client.Result, er
 // Tickets are for sessions that outlive a process, such as HTTP sessions and cox session files.
 // Unlike a [Hold], a Ticket has no goroutine and does not notice a loss, and a failed call leaves
 // its node in place. [Lock.Resume] and [Election.Resume] turn a ticket's path into a Hold.
+//
+// Unstable: not for applications; it may change in any release.
 type Ticket struct {
 	Purpose Purpose // PurposeLock, PurposeElection or PurposeSemaphore
 	Shared  bool    // a reader or a semaphore node
@@ -47,6 +51,8 @@ func (t Ticket) Via(c *client.Client) Ticket {
 
 // Tickets returns the tickets of c's session in the lock, election or semaphore at path. It does
 // not read the nodes of other sessions.
+//
+// Unstable: not for applications; it may change in any release.
 func Tickets(ctx context.Context, c *client.Client, path string) ([]Ticket, error) {
 	tickets, _, err := ownNodes(ctx, c, path)
 	return tickets, failed("list", path, err)
@@ -106,6 +112,8 @@ func ticketNamed(c *client.Client, name string) (t Ticket, ok bool) {
 //
 // Calls for the same session and path must not overlap. Multi-locks and [LockDelay] are not
 // supported and fail with client.ErrBadArguments.
+//
+// Unstable: not for applications; it may change in any release.
 func (l *Lock) Enter(ctx context.Context, queue bool, commit CommitFunc) (Ticket, error) {
 	if err := l.checkTicketable(); err != nil {
 		return Ticket{}, err
@@ -122,6 +130,8 @@ func (l *Lock) checkTicketable() error {
 }
 
 // Enter is [Lock.Enter] for a candidate. An existing candidate keeps its value.
+//
+// Unstable: not for applications; it may change in any release.
 func (e *Election) Enter(ctx context.Context, value []byte, queue bool, commit CommitFunc) (Ticket, error) {
 	l := NewLock(e.c, e.path, WithLabel(value), CompatibleWith(e.library))
 	t, err := l.enter(ctx, PurposeElection, candidatePrefix, queue, commit)

@@ -12,24 +12,32 @@ import (
 
 // Join adds a ticket to the lock's queue through commit. Unlike [Lock.Enter] it always adds one, so
 // a session can have several contenders. Call [Ticket.Await] next.
+//
+// Unstable: not for applications; it may change in any release.
 func (l *Lock) Join(ctx context.Context, commit CommitFunc) (Ticket, error) {
 	t, err := l.join(ctx, lockPrefix, commit)
 	return t, failed("lock", l.name(), err)
 }
 
 // JoinRead is [Lock.Join] for a reader.
+//
+// Unstable: not for applications; it may change in any release.
 func (l *RWLock) JoinRead(ctx context.Context, commit CommitFunc) (Ticket, error) {
 	t, err := l.lock.join(ctx, readPrefix, commit)
 	return t, failed("lock", l.lock.name(), err)
 }
 
 // Join is [Lock.Join] for a candidate.
+//
+// Unstable: not for applications; it may change in any release.
 func (e *Election) Join(ctx context.Context, value []byte, commit CommitFunc) (Ticket, error) {
 	t, err := NewLock(e.c, e.path, WithLabel(value), CompatibleWith(e.library)).join(ctx, candidatePrefix, commit)
 	return t, failed("campaign", e.path, err)
 }
 
 // Join is [Lock.Join] for a request of n permits. It may call commit more than once.
+//
+// Unstable: not for applications; it may change in any release.
 func (s *Semaphore) Join(ctx context.Context, n int, commit CommitFunc) (Ticket, error) {
 	r, err := s.enter(ctx, n, commit)
 	if err != nil {
@@ -53,6 +61,8 @@ func (l *Lock) join(ctx context.Context, prefix string, commit CommitFunc) (Tick
 
 // FindTicket returns the ticket of c's session in the recipe at path that has the given
 // [Ticket.Path] and [Ticket.Fence]. It fails with [ErrLost] if there is none.
+//
+// Unstable: not for applications; it may change in any release.
 func FindTicket(ctx context.Context, c *client.Client, path, node string, fence client.Zxid) (Ticket, error) {
 	t, ok := ticketNamed(c, nodepath.Relative(node, path))
 	if !ok || !nodepath.Within(node, path) {

@@ -76,6 +76,8 @@ type Config struct {
 	Members map[uint64]string
 	// OutdatedMembers is used only by [Restore]. It is a second member list: the restored server
 	// starts if it is configured with either this list or Members.
+	//
+	// Unstable: not for applications; it may change in any release.
 	OutdatedMembers map[uint64]string
 	// Join makes the first start wait for [Server.AddMember] instead of creating a cluster.
 	Join bool
@@ -140,8 +142,12 @@ type Config struct {
 	SlowLog time.Duration
 	// Traced, if set, receives each completed request that belongs to a sampled trace. It must not
 	// block or call the server.
+	//
+	// Unstable: not for applications; it may change in any release.
 	Traced func(Operation)
 	// Metrics, if set, adds samples in the Prometheus text format to [Server.WriteMetrics].
+	//
+	// Unstable: not for applications; it may change in any release.
 	Metrics func(io.Writer)
 	// DiskWatermark is the free disk space, in bytes, below which the cluster rejects writes that
 	// add data (default 512 MiB).
@@ -157,6 +163,8 @@ type Config struct {
 	HistoryAge  time.Duration
 	// ReadHeap measures the memory in use (default [overload.ReadHeap], which covers the whole
 	// process).
+	//
+	// Unstable: not for applications; it may change in any release.
 	ReadHeap func() Heap
 	// TuneGC lets the server call [runtime/debug.SetGCPercent], to keep less garbage as the tree
 	// grows. Set it only if the process runs nothing else.
@@ -183,24 +191,40 @@ type Config struct {
 	// only its own position, so set the same list on all of them.
 	PreferredLeaders []uint64
 	// Interrupt, when closed, cancels a first start that is waiting for other members.
+	//
+	// Unstable: not for applications; it may change in any release.
 	Interrupt <-chan struct{}
 	// Waiting, if set, is called every few seconds with what a first start is waiting for. Clients
 	// receive the same text.
+	//
+	// Unstable: not for applications; it may change in any release.
 	Waiting func(what string)
 	// Clock drives the lease, session timeouts and the cluster clock (default: the monotonic clock,
 	// including time spent suspended). Raft and connection timeouts always use real time. See
 	// package servertest.
+	//
+	// Unstable: not for applications; it may change in any release.
 	Clock Clock
 	// DialRaft dials other servers, beneath TLS (default TCP). See package servertest.
+	//
+	// Unstable: not for applications; it may change in any release.
 	DialRaft func(ctx context.Context, network, addr string) (net.Conn, error)
 	// ListenRaft opens the Raft port, beneath TLS (default net.Listen).
+	//
+	// Unstable: not for applications; it may change in any release.
 	ListenRaft func(network, addr string) (net.Listener, error)
 	// Listen opens the client ports (default net.Listen).
+	//
+	// Unstable: not for applications; it may change in any release.
 	Listen func(network, addr string) (net.Listener, error)
 	// Pipe returns the ends of a buffered connection for [Server.Connect] (default: a socket pair).
+	//
+	// Unstable: not for applications; it may change in any release.
 	Pipe func() (client, server net.Conn)
 	// OpenLog opens the replicated log (default consensus.Open). The log may apply entries to m
 	// before OpenLog returns.
+	//
+	// Unstable: not for applications; it may change in any release.
 	OpenLog func(cfg consensus.Config, m consensus.Machine) (Log, error)
 	// Version, Commit and CommitDate identify the build in [Status] and metrics.
 	Version, Commit, CommitDate string
@@ -208,6 +232,8 @@ type Config struct {
 	Log *zerolog.Logger
 	// Fatal is called when continuing could produce wrong results, for example if the log is not
 	// writable or replicas have diverged. It must not return (default: log and exit with status 1).
+	//
+	// Unstable: not for applications; it may change in any release.
 	Fatal func(error)
 
 	// Test hooks.
@@ -315,6 +341,8 @@ func (c *Config) validateInitialAdmin() error {
 }
 
 // ClientAuth returns the client certificate policy of the client ports.
+//
+// Unstable: not for applications; it may change in any release.
 func (c *Config) ClientAuth() tls.ClientAuthType {
 	return clientAuth(c.ClientTLS, c.ClientCertOptional)
 }
@@ -330,6 +358,8 @@ func clientAuth(files consensus.TLSFiles, optional bool) tls.ClientAuthType {
 }
 
 // Check fills in the defaults and validates c. lowered describes any limit that was reduced.
+//
+// Unstable: not for applications; it may change in any release.
 func (c *Config) Check() (lowered string, err error) {
 	if err := c.validate(); err != nil {
 		return "", err
@@ -377,12 +407,16 @@ func (c *Config) release() string {
 
 // CheckDataDir returns the Raft addresses stored in the data directory, if any, and the error with
 // which [Start] would reject it. Call Check first. It is read-only and safe while the server runs.
+//
+// Unstable: not for applications; it may change in any release.
 func (c *Config) CheckDataDir() (servers map[uint64]string, err error) {
 	return consensus.Examine(c.ofLog())
 }
 
 // CheckFiles returns any problems with SuperUserFile, AuditLog and BackupDir. They do not prevent
 // startup; each feature is unavailable until its problem is fixed.
+//
+// Unstable: not for applications; it may change in any release.
 func (c *Config) CheckFiles() (superUser, auditLog, backups error) {
 	if c.SuperUserFile != "" {
 		superUser = login.CheckSuperUserFile(c.SuperUserFile)

@@ -102,6 +102,8 @@ func (z *ZooKeeperConfig) validate(clientTLS consensus.TLSFiles) error {
 }
 
 // ImportAdvice tells the operator how to end the wait for an import.
+//
+// Unstable: not for applications; it may change in any release.
 func (z *ZooKeeperConfig) ImportAdvice() string {
 	return "on one server only, preferably ZooKeeper's last leader, run " + z.ImportCommand +
 		"; to start empty instead, move ZooKeeper's version-2 directories away and restart"

@@ -71,6 +71,8 @@ func (c *Config) checkMode(e admit.Exposure, m admit.Mode) error {
 // CheckAccess returns the error, if any, with which the server would refuse to serve its cluster.
 // loginRequired and hasUsers describe that cluster, and are ignored if the server would create it.
 // risk says what other machines could do because of AllowAnonymous. Call Check first.
+//
+// Unstable: not for applications; it may change in any release.
 func (c *Config) CheckAccess(loginRequired, hasUsers bool) (risk string, err error) {
 	resolved := *c
 	resolved.HTTPAddr, resolved.ConsoleAddr = resolve(c.HTTPAddr), resolve(c.ConsoleAddr)

@@ -155,6 +155,8 @@ func (c Code) Meaning() string {
 }
 
 // Class returns the class of the code. Unknown codes, and CodeOK, are [Refused].
+//
+// Unstable: not for applications; it may change in any release.
 func (c Code) Class() Class {
 	i, _ := c.info()
 	return i.class
@@ -162,6 +164,8 @@ func (c Code) Class() Class {
 
 // UsesNumber reports whether a reply with code c consumes the write's sequence number. If not, the
 // client resends the write with the same number.
+//
+// Unstable: not for applications; it may change in any release.
 func (c Code) UsesNumber() bool {
 	switch c.Class() {
 	case Resend, Elsewhere:
@@ -182,6 +186,8 @@ func (c Code) Retryable() bool {
 }
 
 // EndsSession reports whether the session has ended.
+//
+// Unstable: not for applications; it may change in any release.
 func (c Code) EndsSession() bool { return c == CodeSessionExpired }
 
 // Codes returns all codes in descending order, starting with 0.

@@ -160,6 +160,8 @@ func (c *Cluster) Len() int { return len(c.servers) }
 
 // Server returns server i, or nil if it is stopped. Clients must connect to [Cluster.Addrs], not to
 // the server's own address.
+//
+// Unstable: not for applications; it may change in any release.
 func (c *Cluster) Server(i int) *server.Server { return c.running(i) }
 
 func (c *Cluster) running(i int) *server.Server {
