@@ -7,31 +7,24 @@ import (
 	"context"
 	"fmt"
 	"go/ast"
-	"go/build"
 	"go/doc"
 	"go/doc/comment"
 	"go/format"
-	"go/parser"
 	"go/printer"
 	"go/token"
 	"log"
 	"net/http/httptest"
 	"os"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/internal/frontend/reference/promise"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway"
 )
 
-const module = "github.com/coxswain-io/coxswain/"
-
-var (
-	forApplications = []string{"client", "client/admin", "client/otelcoxswain", "recipes", "recipes/grpcresolver", "server/servertest", "access", "health"}
-	// The pages of these packages have only the types that the declarations of the others name.
-	supporting = []string{"server", "session", "wire", "znode"}
-)
+// supporting lists the packages whose pages have only the types that the others' signatures lead to.
+var supporting = []string{"server", "session", "wire", "znode"}
 
 func main() {
 	if len(os.Args) != 2 {
@@ -43,25 +36,20 @@ func main() {
 	check(os.MkdirAll(path.Join(os.Args[1], "go"), 0o755))
 	check(os.WriteFile(path.Join(os.Args[1], "openapi.json"), spec.Body.Bytes(), 0o644))
 
-	used := map[string]bool{}
-	for _, dir := range slices.Concat(forApplications, supporting) {
-		p := load(dir)
+	api, err := promise.Load(".")
+	check(err)
+	for _, dir := range slices.Concat(promise.Packages, supporting) {
+		p := &page{api: api, dir: dir, files: token.NewFileSet()}
+		p.Package, err = promise.Parse(p.files, ".", dir)
+		check(err)
 		if slices.Contains(supporting, dir) {
 			p.Doc = "This package is part of the implementation. These are the types that the packages for applications refer to."
-			p.Consts, p.Vars, p.Funcs, p.Examples = nil, nil, nil, nil
-			p.Types = slices.DeleteFunc(p.Types, func(t *doc.Type) bool { return !used[p.Name+"."+t.Name] })
+			p.Examples = nil
 		}
-		p.writePackage(dir)
-		if slices.Contains(forApplications, dir) {
-			for _, name := range qualified.FindAllString(p.declarations.String(), -1) {
-				used[name] = true
-			}
-		}
+		p.writePackage()
 		check(os.WriteFile(path.Join(os.Args[1], "go", p.Name+".md"), []byte(p.text.String()), 0o644))
 	}
 }
-
-var qualified = regexp.MustCompile(`\b[a-z]+\.[A-Z]\w*`)
 
 func check(err error) {
 	if err != nil {
@@ -69,58 +57,55 @@ func check(err error) {
 	}
 }
 
-// page is the reference of one package.
+// page is the reference of one package. It shows only the promised names.
 type page struct {
 	*doc.Package
-	files              *token.FileSet
-	text, declarations strings.Builder
+	api   *promise.API
+	dir   string
+	files *token.FileSet
+	text  strings.Builder
 }
 
-func load(dir string) *page {
-	found, err := build.ImportDir(dir, 0)
-	check(err)
-	p := &page{files: token.NewFileSet()}
-	var files []*ast.File
-	for _, name := range slices.Concat(found.GoFiles, found.XTestGoFiles) {
-		file, err := parser.ParseFile(p.files, path.Join(dir, name), nil, parser.ParseComments)
-		check(err)
-		files = append(files, file)
-	}
-	p.Package, err = doc.NewFromFiles(p.files, files, module+dir)
-	check(err)
-	return p
-}
+// omits reports whether the page leaves out a name of its package.
+func (p *page) omits(name string) bool { return !p.api.Covers(p.dir + "." + name) }
 
-func (p *page) writePackage(dir string) {
-	fmt.Fprintf(&p.text, "# %s\n\n```go\nimport %q\n```\n", dir, p.ImportPath)
+func (p *page) writePackage() {
+	fmt.Fprintf(&p.text, "# %s\n\n```go\nimport %q\n```\n", p.dir, p.ImportPath)
 	p.writeComment(p.Doc, p.Examples)
-	if len(p.Consts)+len(p.Vars) > 0 {
+	if values := p.promised(slices.Concat(p.Consts, p.Vars)); len(values) > 0 {
 		p.text.WriteString("\n## Constants and variables\n")
+		p.writeValues(values)
 	}
-	p.writeValues(slices.Concat(p.Consts, p.Vars))
 	p.writeFuncs("##", p.Funcs)
 	for _, t := range p.Types {
+		if p.omits(t.Name) {
+			continue
+		}
 		fmt.Fprintf(&p.text, "\n## %s {#%[1]s}\n", t.Name)
-		p.writeAnchors(t.Name+".", members(t))
-		p.declarations.WriteString(p.writeCode(t.Decl))
+		var members []string
+		if fields := promise.Fields(t); fields != nil {
+			fields.List = slices.DeleteFunc(fields.List, func(f *ast.Field) bool { return f.Names != nil && p.omits(t.Name+"."+f.Names[0].Name) })
+			for _, field := range fields.List {
+				for _, name := range field.Names {
+					members = append(members, name.Name)
+				}
+			}
+		}
+		p.writeAnchors(t.Name+".", members)
+		p.writeCode(t.Decl)
 		p.writeComment(t.Doc, t.Examples)
-		p.writeValues(slices.Concat(t.Consts, t.Vars))
+		p.writeValues(p.promised(slices.Concat(t.Consts, t.Vars)))
 		p.writeFuncs("###", slices.Concat(t.Funcs, t.Methods))
 	}
 }
 
-// members returns the names of a struct's fields or an interface's methods.
-func members(t *doc.Type) (names []string) {
-	ast.Inspect(t.Decl.Specs[0].(*ast.TypeSpec).Type, func(n ast.Node) bool {
-		field, ok := n.(*ast.Field)
-		if ok {
-			for _, name := range field.Names {
-				names = append(names, name.Name)
-			}
-		}
-		return !ok
-	})
-	return names
+// promised removes from values the constants and variables that the page omits.
+func (p *page) promised(values []*doc.Value) []*doc.Value {
+	for _, v := range values {
+		v.Names = slices.DeleteFunc(v.Names, p.omits)
+		v.Decl.Specs = slices.DeleteFunc(v.Decl.Specs, func(s ast.Spec) bool { return p.omits(s.(*ast.ValueSpec).Names[0].Name) })
+	}
+	return slices.DeleteFunc(values, func(v *doc.Value) bool { return len(v.Names) == 0 })
 }
 
 func (p *page) writeAnchors(prefix string, names []string) {
@@ -136,7 +121,7 @@ func (p *page) writeAnchors(prefix string, names []string) {
 func (p *page) writeValues(values []*doc.Value) {
 	for _, v := range values {
 		p.writeAnchors("", v.Names)
-		p.declarations.WriteString(p.writeCode(v.Decl))
+		p.writeCode(v.Decl)
 		p.writeComment(v.Doc, nil)
 	}
 }
@@ -144,13 +129,17 @@ func (p *page) writeValues(values []*doc.Value) {
 func (p *page) writeFuncs(level string, funcs []*doc.Func) {
 	for _, f := range funcs {
 		receiver, _, _ := strings.Cut(strings.TrimPrefix(f.Recv, "*"), "[")
-		fmt.Fprintf(&p.text, "\n%s %s {#%[2]s}\n", level, strings.TrimPrefix(receiver+"."+f.Name, "."))
-		p.declarations.WriteString(p.writeCode(f.Decl))
+		name := strings.TrimPrefix(receiver+"."+f.Name, ".")
+		if p.omits(name) {
+			continue
+		}
+		fmt.Fprintf(&p.text, "\n%s %s {#%[2]s}\n", level, name)
+		p.writeCode(f.Decl)
 		p.writeComment(f.Doc, f.Examples)
 	}
 }
 
-func (p *page) writeCode(node any) string {
+func (p *page) writeCode(node any) {
 	var code strings.Builder
 	check(format.Node(&code, p.files, node))
 	kind := "go"
@@ -158,20 +147,20 @@ func (p *page) writeCode(node any) string {
 		kind = "{.go .signature}" // wrapped rather than scrolled
 	}
 	fmt.Fprintf(&p.text, "\n```%s\n%s\n```\n", kind, &code)
-	return code.String() + "\n"
 }
 
 func (p *page) writeComment(text string, examples []*doc.Example) {
 	style := p.Printer()
 	style.DocLinkURL = func(l *comment.DocLink) string {
-		dir, ours := strings.CutPrefix(cmp.Or(l.ImportPath, p.ImportPath), module)
+		dir, ours := strings.CutPrefix(cmp.Or(l.ImportPath, p.ImportPath), promise.Module)
+		name := strings.TrimPrefix(l.Recv+"."+l.Name, ".")
 		switch {
 		case !ours:
 			return l.DefaultURL("https://pkg.go.dev")
-		case !slices.Contains(forApplications, dir):
+		case !slices.Contains(promise.Packages, dir), !p.api.Covers(dir + "." + name):
 			return ""
 		}
-		return path.Base(dir) + ".html#" + strings.TrimPrefix(l.Recv+"."+l.Name, ".")
+		return path.Base(dir) + ".html#" + name
 	}
 	html := style.HTML(p.Parser().Parse(text))
 	fmt.Fprintf(&p.text, "\n<div>\n%s</div>\n", strings.NewReplacer("<pre>", "<pre><code>", "</pre>", "</code></pre>").Replace(string(html)))

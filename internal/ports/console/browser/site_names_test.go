@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/base/metric"
+	"github.com/coxswain-io/coxswain/internal/frontend/reference/promise"
 )
 
 // nameKind is a set of names that the site must define.
@@ -139,11 +140,15 @@ func coxFlags(t *testing.T) (flags []string) {
 	return flags
 }
 
-// goNames returns the exported names, methods and fields of the packages for applications.
+// goNames returns the promised names, methods and fields of the packages for applications.
 func goNames(t *testing.T) (names []string) {
-	for dir := range strings.FieldsSeq(submatches(`PROMISED = (.*)`, readSource(t, "Makefile"))[0]) {
+	api, err := promise.Load(checkout)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, dir := range promise.Packages {
 		add := func(parts ...string) {
-			if !slices.ContainsFunc(parts, func(part string) bool { return !token.IsExported(part) }) {
+			if api.Promised[dir+"."+strings.Join(parts, ".")] != nil {
 				names = append(names, path.Base(dir)+"."+strings.Join(parts, "."))
 			}
 		}
