@@ -270,31 +270,8 @@ site-test: site
 upgrade-latest:
 	$(TEST) ./internal/test/upgrade -run 'TestChangedPackages|TestRollingUpgrade$$/latest' -args -upgrade.required
 
-LATEST_RELEASE = ba58d571
-# The packages for applications in docs/architecture.md.
-PROMISED = client client/admin client/otelcoxswain recipes recipes/grpcresolver access health server/servertest
-# Deliberate changes since LATEST_RELEASE. Empty these lists after a release.
-REMOVED = client.DrawOp server.Config.NewestLevel server.Config.AuditRequired
-# The types of these fields have moved below internal.
-MOVED = $(addprefix server.Config.,TLS ClientTLS OpenLog ReadHeap Traced) server.ZooKeeperConfig.TLS
-# These structs are no longer comparable. Programs hold only pointers to them.
-INCOMPARABLE = client.Client client.Watch recipes.Queue recipes.configChange
-# The argument of this function type is now opaque, so that it can carry more than a priority.
-OPAQUE = recipes.PutOption
-
-# The promise extends to the names of the core that those packages expose, mostly as aliases, and to
-# the server's configuration, which servertest's options set.
 compatible: ## check the packages for applications against the latest release, and list their new names (needs the git history)
-	GOBIN=$(CURDIR)/bin $(GO) install $(APIDIFF)
-	@export GOGC=400 && dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && module=$$($(GO) list -m) && apidiff=$(CURDIR)/bin/apidiff && \
-	$$apidiff -m -w "$$dir/new" $$module && mkdir "$$dir/release" && git archive $(LATEST_RELEASE) | tar -x -C "$$dir/release" && \
-	cd "$$dir/release" && $$apidiff -m -w ../old $$module && \
-	for package in $(PROMISED); do $(GO) doc -all ./$$package || exit 1; done >../docs && cd .. && \
-	{ printf '%s\n' $(PROMISED) 'server\.\w*Config'; grep -oE '\b(znode|session|wire)\.[A-Z]\w*' docs; } | sed 's/.*/^&[.:]/' >promised && \
-	printf '^%s:\n' $(REMOVED) $(MOVED) $(INCOMPARABLE) $(OPAQUE) >deliberate && $$apidiff -m old new >all 2>/dev/null && \
-	changes() { sed -n "/^$$1 changes:/,/^[A-Z]/p" all | sed -E "s,^- (\./|package $$module/),,; s/\(\*(\w+)\)/\1/" | grep -Ef promised; } && \
-	if changes Incompatible | grep -vf deliberate; then echo "these changes break programs written for $(LATEST_RELEASE)"; exit 1; fi && \
-	echo "exported since $(LATEST_RELEASE), and promised once released:" && { changes Compatible || echo nothing; }
+	$(TEST) ./internal/test/compatible -count=1 -v -timeout 30m -args -apidiff $(APIDIFF) -upgrade.required
 
 # Generates deploy/kubernetes.yaml from deploy/chart (needs helm).
 kubernetes:
