@@ -57,7 +57,7 @@ func (r *accessRecord) PrintText(o *render.Output) {
 }
 
 func (c *call) requireLogins(required bool) error {
-	cl, err := c.cluster()
+	cl, err := c.wholeCluster()
 	if err != nil {
 		return err
 	}

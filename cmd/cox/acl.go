@@ -74,7 +74,7 @@ func runACLCheck(c *call) error {
 			return err
 		}
 		if !allowed {
-			c.shell.status = exitFailed
+			c.setStatus(exitFailed)
 		}
 		if err := c.print(&permissionRecord{user, rest[1], p.Word(), allowed, why}); err != nil {
 			return err

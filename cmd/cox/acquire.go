@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
@@ -15,6 +16,19 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
+)
+
+const (
+	// explainMax bounds looking up who holds a resource after a wait times out. It is long enough
+	// for a busy server, because the user needs that information in the error message.
+	explainMax = 2 * time.Second
+
+	// reportWaitAfter is how long a command waits for a lock or similar resource before it prints
+	// who holds it and that --wait limits the wait.
+	reportWaitAfter = time.Second
+
+	// statusMax is the largest exit status that -E accepts.
+	statusMax = 255
 )
 
 // Options of the verbs that acquire something.
@@ -68,7 +82,7 @@ func (c *call) acquire(a acquisition) error {
 	if lease && c.Program != nil {
 		return c.Misuse("--lease cannot be used with a program")
 	}
-	if lease && c.shell.mode == oneShot && c.shell.shared == nil {
+	if lease && c.single() && !c.sharesSession() {
 		return c.Misuse("--lease needs a session that outlives the command; use cox --session-file FILE (help session)")
 	}
 	ctx, cancel, err := c.waitContext()
@@ -76,7 +90,7 @@ func (c *call) acquire(a acquisition) error {
 		return err
 	}
 	defer cancel()
-	c.shell.asks = c.Has(tryOption.Long) && !c.Has(conflictOption.Long)
+	c.setAsks(c.Has(tryOption.Long) && !c.Has(conflictOption.Long))
 	cl, program, err := c.holder(ctx)
 	if err != nil {
 		return err
@@ -100,14 +114,14 @@ func (c *call) acquire(a acquisition) error {
 	if err != nil {
 		return c.explainRefusal(cl, a.path, status, err)
 	}
-	c.shell.asks = false
+	c.setAsks(false)
 	variables := holdVariables(h)
 	if a.term {
 		variables = append(variables, "COXSWAIN_TERM="+strconv.FormatUint(uint64(h.Fence()), 10))
 	}
 	record := &heldRecord{a.path, h.Path(), uint64(h.Fence()), a.value, a.done}
 	if lease {
-		c.shell.addLease(h)
+		c.addLease(h)
 		return c.print(record)
 	}
 	holding := c.session(cl).Hold(a.path, h)
@@ -126,7 +140,7 @@ func holdVariables(h *recipes.Hold) []string {
 // nil. If the new request could never succeed because it conflicts with the session's own claims,
 // leased returns an error instead. For a semaphore, status is the exit status of that error.
 func (c *call) leased(cl *client.Client, a acquisition, status int) (*recipes.Claim, error) {
-	if len(c.shell.leases) == 0 && c.shell.shared == nil {
+	if len(c.leases()) == 0 && !c.sharesSession() {
 		return nil, nil // without leases or a shared session, earlier commands hold nothing
 	}
 	ctx, cancel := c.requestContext()
@@ -178,21 +192,16 @@ func ownClaims(e recipes.Explanation, session client.SessionID) (own []recipes.C
 // earlier command if possible, because each Hold keeps watching the claim's node until the node is
 // deleted.
 func (c *call) resume(ctx context.Context, cl *client.Client, a acquisition, claim *recipes.Claim) (*recipes.Hold, error) {
-	for _, h := range c.shell.leases {
+	for _, h := range c.leases() {
 		if h.Fence() == claim.Stat.Czxid && h.Context().Err() == nil {
 			return h, nil
 		}
 	}
 	h, err := a.resume(ctx, cl, claim.Path)
 	if err == nil {
-		c.shell.addLease(h)
+		c.addLease(h)
 	}
 	return h, err
-}
-
-// addLease records a hold that lasts until the session ends, and forgets holds that were lost.
-func (s *shell) addLease(h *recipes.Hold) {
-	s.leases = append(slices.DeleteFunc(s.leases, func(old *recipes.Hold) bool { return old == h || old.Context().Err() != nil }), h)
 }
 
 // heldRecord is printed once the resource is acquired, if there is no program to run.
@@ -229,35 +238,6 @@ func (c *call) waitContext() (context.Context, context.CancelFunc, error) {
 // same session already holds.
 const heldBySession = "held by this session itself, until unlock"
 
-// errWaitTimeout is the context's cause when --wait expires.
-var errWaitTimeout = errors.New("wait timed out")
-
-// A heldError reports that another session holds the requested resource.
-type heldError struct {
-	path    string
-	text    string
-	holders string // empty if unknown
-	exit    int
-}
-
-func (e *heldError) Error() string {
-	text := e.text + ": " + e.path
-	if e.holders != "" {
-		text += ": " + e.holders
-	}
-	return text
-}
-
-// A waitTimeoutError reports that a wait timed out, but no other holder is known.
-type waitTimeoutError struct {
-	path, reason string
-	exit         int
-}
-
-func (e *waitTimeoutError) Error() string {
-	return errWaitTimeout.Error() + ": " + e.path + ": " + e.reason
-}
-
 // explainRefusal converts a conflict or wait timeout into an error that names the current holders.
 // It returns other errors unchanged.
 func (c *call) explainRefusal(cl *client.Client, path string, status int, err error) error {
@@ -277,7 +257,7 @@ func (c *call) explainRefusal(cl *client.Client, path string, status int, err er
 	case errors.Is(explainErr, client.ErrNoAuth):
 		return &waitTimeoutError{path, "no permission to see who holds it", status}
 	case explainErr != nil:
-		c.shell.unanswered = true
+		c.markUnanswered()
 		return &waitTimeoutError{path, "could not determine the holder", status}
 	case holders != "":
 		return &heldError{path, "still held by another", holders, status}

@@ -25,7 +25,7 @@ func addWatchVerb() *verb {
 				skipUnreadableOption,
 			},
 		},
-		where: inSession, group: "Watches",
+		inSession: true, group: "Watches",
 		summary: "set a persistent watch",
 		details: `PERSISTENT fires when the node is created, set or deleted, and when a child is created or deleted
 (ChildrenChanged). PERSISTENT_RECURSIVE fires when any node in the subtree is created, set or
@@ -72,28 +72,8 @@ func runAddWatch(c *call) error {
 		return err
 	}
 	c.noteBlindSpots(c.ctx, cl, path, false)
-	list := &c.shell.watches.list
-	// Print pending events first, because the new watch may replace the one that holds them.
-	c.shell.printEvents()
-	earlier := slices.IndexFunc(*list, func(w watch) bool { return w.persistent() && w.path == path })
-	if earlier >= 0 {
-		if old, ok := (*list)[earlier].eventSource.(*client.PersistentWatch); ok && !c.Has(sinceOption.Long) {
-			// Continue where the old watch stopped, so that no event is lost.
-			options = append(options, client.Since(old.Zxid()))
-		}
-	} else if err := c.shell.watches.checkRoom(); err != nil {
+	if err := c.watches().addPersistent(c.ctx, watch{kind: kind, path: path, values: c.Has(valuesOption.Long), out: c.out}, !c.Has(sinceOption.Long), options); err != nil {
 		return err
-	}
-	w, err := cl.AddWatch(c.ctx, path, options...)
-	if err != nil {
-		return err
-	}
-	added := watch{eventSource: w, kind: kind, path: path, values: c.Has(valuesOption.Long), out: c.out}
-	if earlier >= 0 {
-		(*list)[earlier].Close()
-		(*list)[earlier] = added
-	} else {
-		*list = append(*list, added)
 	}
 	return c.print(&addedWatchRecord{path, mode})
 }

@@ -90,7 +90,7 @@ func (c *call) awaitBarrier(ctx context.Context, cl *client.Client, path string)
 	defer cancel()
 	switch _, there, err := cl.Exists(ctx, path); {
 	case err != nil:
-		c.shell.unanswered = true
+		c.markUnanswered()
 		return &waitTimeoutError{path, "could not determine whether the barrier is raised", exitFailed}
 	case there:
 		return &heldError{path, "the barrier is still raised", "", exitFailed}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"path"
+	"maps"
 	"strings"
 	"time"
 
@@ -30,7 +30,7 @@ type call struct {
 
 	mirrorsChecked bool // warnOfMirroredAccess has run
 
-	incomplete error // fails the command after it has finished; see [call.subtree]
+	incomplete error // fails the command after it has finished; see [call.markIncomplete]
 
 	stale    *client.Client // client for --level stale; created on demand
 	upToDate time.Time      // the stale read was current as of this time; zero if unknown
@@ -39,9 +39,9 @@ type call struct {
 // newCall parses the words that follow a command's name.
 func (s *shell) newCall(v *verb, words []parse.Word) (*call, error) {
 	switch {
-	case v.where == inSession && s.mode == oneShot:
+	case v.inSession && s.mode == oneShot:
 		return nil, &parse.UsageError{Text: v.Name + " is available only in the shell and in scripts"}
-	case v.where == atPrompt && s.mode != interactive:
+	case v.atPrompt && s.mode != interactive:
 		return nil, &parse.UsageError{Text: v.Name + " is available only in the interactive shell"}
 	}
 	var operations []parse.Word
@@ -141,30 +141,6 @@ func (c *call) requestContext() (context.Context, context.CancelFunc) {
 	return context.WithTimeout(c.ctx, c.timeout)
 }
 
-// client returns the client of the shell's session, opening the session if necessary. With --level
-// stale it instead returns a sessionless client that lasts only for this command.
-func (c *call) client() (cl *client.Client, err error) {
-	ctx, cancel := c.requestContext()
-	defer cancel()
-	if !c.Stale() {
-		if cl, err = c.shell.connect(ctx); err == nil {
-			c.warnOfMirroredAccess(ctx)
-		}
-		return cl, err
-	}
-	if c.stale == nil {
-		config := c.shell.config()
-		config.Level = client.Stale
-		if c.stale, err = c.shell.dial(ctx, config); err != nil {
-			return nil, err
-		}
-		if err := c.stale.Ping(ctx, client.UpToDateAt(&c.upToDate)); err != nil {
-			return nil, err
-		}
-	}
-	return c.shell.view(ctx, c.stale)
-}
-
 // freshness returns the read options that --level and --at-least select.
 func (c *call) freshness() ([]client.ReadOption, error) {
 	options, err := c.Level()
@@ -176,7 +152,7 @@ func (c *call) freshness() ([]client.ReadOption, error) {
 
 // print prints the command's result, after any watch events that preceded it.
 func (c *call) print(a render.Answer) error {
-	c.shell.printEvents()
+	c.watches().flush()
 	return c.out.Print(a)
 }
 
@@ -200,14 +176,17 @@ func (c *call) read(w **client.Watch) (*client.Client, []client.ReadOption, erro
 	return cl, options, err
 }
 
-// pathOf resolves a NAME argument. A name without a leading slash is relative to parent.
-func (c *call) pathOf(name, parent string) (string, error) {
-	full := name
-	if !strings.HasPrefix(name, "/") {
-		full = parent + "/" + name
+// single reports whether cox runs only this command, as opposed to a script or the shell.
+func (c *call) single() bool { return c.shell.mode == oneShot }
+
+// ifStale calls read if cox was started with -r, for a command that cannot do all its work with stale
+// reads. The client of the call that read receives makes stale reads.
+func (c *call) ifStale(read func(*call) error) error {
+	if !c.shell.stale {
+		return nil
 	}
-	if full == "/" || path.Clean(full) != full {
-		return "", c.Misuse("NAME is a path such as /app/x, or x for %s/x, not %q", parent, name)
-	}
-	return full, nil
+	stale := *c
+	stale.Values = maps.Clone(c.Values)
+	stale.SetStale()
+	return stale.finish(read(&stale))
 }

@@ -7,8 +7,8 @@ import (
 
 func closeVerb() *verb {
 	return &verb{
-		Syntax: parse.Syntax{Name: "close"},
-		where:  inSession, group: "Session",
+		Syntax:    parse.Syntax{Name: "close"},
+		inSession: true, group: "Session",
 		summary: "close the current session",
 		details: `The session's ephemeral nodes are deleted before the command returns. Commands that need a session
 fail until you run connect.

@@ -52,7 +52,7 @@ func configVerb() *verb {
 		}, {
 			Syntax: parse.Syntax{
 				Name: "history", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-				Options: []parse.Option{usersOption},
+				Options: []parse.Option{parse.Users},
 			},
 			summary: "list the versions, newest first",
 			run:     under(layout.ConfigRoot, (*call).configHistory), readOnly: always,
@@ -222,7 +222,7 @@ func (c *call) configHistory(path string) error {
 	if err != nil {
 		return err
 	}
-	r := &configHistoryRecord{path, []*configRecord{}, c.showsUsers()}
+	r := &configHistoryRecord{path, []*configRecord{}, c.out.Terminal || c.Has(parse.Users.Long)}
 	for _, v := range versions {
 		r.Versions = append(r.Versions, newConfigRecord(path, "history", v))
 	}
@@ -269,7 +269,7 @@ func (c *call) configDelete(path string) error {
 }
 
 func (c *call) configWatch(path string) error {
-	c.shell.renew = c.shell.mode == oneShot
+	c.renewSession()
 	config, cl, err := c.config(path)
 	if err != nil {
 		return err

@@ -8,8 +8,8 @@ import (
 
 func connectVerb() *verb {
 	return &verb{
-		Syntax: parse.Syntax{Name: "connect", Args: "[HOST:PORT,…]", ArgsMax: 1},
-		where:  inSession, group: "Session",
+		Syntax:    parse.Syntax{Name: "connect", Args: "[HOST:PORT,…]", ArgsMax: 1},
+		inSession: true, group: "Session",
 		summary: "close the session and open a new one",
 		details: `The old session's ephemeral nodes and watches are removed.
 

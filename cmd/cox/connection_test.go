@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -57,22 +56,10 @@ func TestUnreachableQuickly(t *testing.T) {
 	for _, timeout := range []string{"1m", "100ms"} {
 		var errs strings.Builder
 		start := time.Now()
-		status := runCommandLine([]string{"cox", "-s", strings.Join(ports.Refusing(t, 2), ","), "--timeout", timeout, "ls", "/"}, strings.NewReader(""), io.Discard, &errs)
+		status := runCommandLine(context.Background(), allVerbs(), []string{"cox", "-s", strings.Join(ports.Refusing(t, 2), ","), "--timeout", timeout, "ls", "/"}, strings.NewReader(""), io.Discard, &errs)
 		if took := time.Since(start); status != exitFailed || took > limit || !strings.HasPrefix(errs.String(), "cox: no server reachable: ") {
 			t.Errorf("exit status %d after %v, %q", status, took, errs.String())
 		}
-	}
-}
-
-// The prompt names a server and the path that all others are relative to, also with -r, which needs no session.
-func TestPrompt(t *testing.T) {
-	s := &shell{servers: []string{"a:1", "b:1"}, root: "/app"}
-	if got := s.prompt(); got != "cox (not connected)> " {
-		t.Errorf("without a session: %q", got)
-	}
-	s.stale = true
-	if got := s.prompt(); got != "cox a:1/app> " {
-		t.Errorf("with -r: %q", got)
 	}
 }
 
@@ -82,7 +69,7 @@ func TestWaitForConnection(t *testing.T) {
 	const timeout = reachMax + 250*time.Millisecond
 	start := time.Now()
 	var errs strings.Builder
-	status := runCommandLine([]string{"cox", "-server", ports.Refusing(t, 1)[0], "-waitforconnection", "-timeout", timeout.String(), "ls", "/"}, strings.NewReader(""), io.Discard, &errs)
+	status := runCommandLine(context.Background(), allVerbs(), []string{"cox", "-server", ports.Refusing(t, 1)[0], "-waitforconnection", "-timeout", timeout.String(), "ls", "/"}, strings.NewReader(""), io.Discard, &errs)
 	if took := time.Since(start); status != exitFailed || took < timeout || !strings.HasPrefix(errs.String(), "cox: no server reachable: ") {
 		t.Errorf("exit status %d after %v, %q", status, took, errs.String())
 	}
@@ -96,7 +83,7 @@ func TestTimeoutWithoutUnit(t *testing.T) {
 	}
 	defer silent.Close()
 	var errs strings.Builder
-	status := runCommandLine([]string{"cox", "-s", silent.Addr().String(), "--timeout", "100", "ls"}, strings.NewReader(""), io.Discard, &errs)
+	status := runCommandLine(context.Background(), allVerbs(), []string{"cox", "-s", silent.Addr().String(), "--timeout", "100", "ls"}, strings.NewReader(""), io.Discard, &errs)
 	if want := "--timeout 100 is in milliseconds: 100s is in seconds"; status != exitFailed || !strings.Contains(errs.String(), want) {
 		t.Errorf("exit status %d, %s; want %s", status, errs.String(), want)
 	}
@@ -107,18 +94,17 @@ func TestInterrupted(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	ctx, cancel := context.WithCancel(t.Context())
-	var out, errs strings.Builder
-	s := &shell{mode: script, verbs: allVerbs(), servers: cluster.Addrs(), timeout: timeoutDefault, out: render.New(&out, &errs)}
-	if err := s.runLine(ctx, "create -e /e"); err != nil {
-		t.Fatal(err)
+	get := func(c *call) error {
+		cl, err := c.client()
+		cancel()
+		if err == nil {
+			_, err = cl.Get(c.ctx, "/e")
+		}
+		return err
 	}
-	cancel()
-	err := s.runLine(ctx, "get /e")
-	if f := s.describe(err); f.Name != "Interrupted" || f.Exit != exitFailed {
-		t.Errorf("a cancelled get: %+v", f)
-	}
-	if status := s.finish(exitFailed); status != exitFailed || errs.String() != "" {
-		t.Errorf("exit status %d, %q", status, errs.String())
+	status, _, stderr := coxWith(ctx, cluster, get, "create -e /e\ntest\n")
+	if status != exitFailed || stderr != "cox: line 2: interrupted\n" {
+		t.Errorf("exit status %d, %q", status, stderr)
 	}
 	if _, there, err := cluster.Client(t).Exists(t.Context(), "/e"); there || err != nil {
 		t.Errorf("the ephemeral node is there: %v, %v", there, err)
@@ -181,7 +167,7 @@ func TestBusyServer(t *testing.T) {
 		{1000, "200ms", exitFailed, "cox: throttled: /a\n"},
 	} {
 		var errs strings.Builder
-		status := runCommandLine([]string{"cox", "-s", busyServer(t, c.rejections), "--timeout", c.timeout, "delete", "/a"}, strings.NewReader(""), io.Discard, &errs)
+		status := runCommandLine(context.Background(), allVerbs(), []string{"cox", "-s", busyServer(t, c.rejections), "--timeout", c.timeout, "delete", "/a"}, strings.NewReader(""), io.Discard, &errs)
 		if status != c.status || errs.String() != c.stderr {
 			t.Errorf("%d rejections: exit status %d, %q", c.rejections, status, errs.String())
 		}

@@ -86,7 +86,7 @@ func runCreate(c *call) error {
 // missing.
 func (c *call) explainMissingParent(path string, err error) error {
 	if missing, ok := errors.AsType[*client.Error](err); ok && errors.Is(err, client.ErrNoNode) {
-		missing.Detail = fmt.Sprintf("the parent of %s is missing; %s -p creates parents", path, c.verb.Name)
+		missing.Detail = fmt.Sprintf("the parent of %s is missing; %s -p creates parents", path, c.Name())
 	}
 	return err
 }

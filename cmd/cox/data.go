@@ -1,9 +1,15 @@
 package main
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
 	"os"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
 // data returns a command's data, from the argument at index or, for a single command, from a file
@@ -30,5 +36,40 @@ func (c *call) data(index int) (data []byte, ok bool, err error) {
 		return data, true, err
 	default:
 		return []byte(c.Args[index]), true, nil
+	}
+}
+
+// stdin returns standard input. Only a single command may read it.
+func (c *call) stdin() io.Reader { return c.shell.in }
+
+// linesToEnd reads a transaction's operations from the following lines, up to the line "end",
+// skipping comments and blank lines. In the shell or a script, a missing "end" is an error; a
+// single command also accepts the end of input. All lines are read before any is parsed, so that
+// after a mistake the remaining lines do not run as commands.
+func (c *call) linesToEnd() (lines []string, err error) {
+	next := c.shell.nextLine
+	if c.shell.mode == oneShot {
+		input := parse.NewLines(c.shell.in)
+		next = func(context.Context, string) (string, error) { return input.Next() }
+		if render.IsTerminal(c.shell.in) {
+			c.out.Note("enter one operation per line, then \"end\" to run them")
+		}
+	}
+	for number := 1; ; number++ {
+		line, err := next(c.ctx, c.verb.Name+"> ")
+		line = strings.TrimSpace(line)
+		switch {
+		case errors.Is(err, io.EOF) && c.shell.mode != oneShot:
+			return nil, &parse.UsageError{Text: c.verb.Name + ": the line \"end\" is missing: nothing was done"}
+		case errors.Is(err, io.EOF), err == nil && line == "end":
+			return lines, nil
+		case err != nil:
+			return nil, err
+		case line != "" && line[0] != '#':
+			if err := parse.CheckUTF8(line); err != nil {
+				return nil, &parse.UsageError{Text: fmt.Sprintf("%s, line %d: %v", c.verb.Name, number, err)}
+			}
+			lines = append(lines, line)
+		}
 	}
 }

@@ -1,9 +1,6 @@
 package main
 
-import (
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-)
+import "github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 
 func deleteVerb() *verb {
 	return &verb{
@@ -18,17 +15,6 @@ func deleteVerb() *verb {
   delete /app/config
   delete -v 3 /app/config`,
 		run: runDelete,
-	}
-}
-
-type deletedRecord struct {
-	Path string `json:"path"` // the path that was deleted
-}
-
-func (r *deletedRecord) PrintText(o *render.Output) {
-	// Print only on a terminal. For scripts, the exit status is enough.
-	if o.Terminal {
-		o.Printf("Deleted %s\n", r.Path)
 	}
 }
 

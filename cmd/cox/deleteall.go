@@ -11,6 +11,15 @@ import (
 	"github.com/coxswain-io/coxswain/internal/clientside/batchdelete"
 )
 
+const (
+	// batchDefault is deleteall's default batch size, as in zkCli. batchMax is the largest -b that
+	// is accepted, for scripts written for zkCli. deletesMax caps the size actually used at the
+	// limit of one transaction.
+	batchDefault = 1000
+	batchMax     = 10_000
+	deletesMax   = 1000
+)
+
 func deleteallVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{

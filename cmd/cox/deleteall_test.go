@@ -2,14 +2,13 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
+	"github.com/coxswain-io/coxswain/internal/clientside/batchdelete"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -103,8 +102,6 @@ func TestDeleteallInPartsWithOthers(t *testing.T) {
 		paths = append(paths, fmt.Sprintf("/w/%04d", i))
 	}
 	fill(t, c, paths)
-	s := &shell{mode: oneShot, verbs: allVerbs(), servers: cluster.Addrs(), timeout: timeoutDefault, out: render.New(io.Discard, io.Discard)}
-	d := (&call{ctx: t.Context(), shell: s, out: s.out, timeout: s.timeout}).newDeletion(c, 100)
 	other := cluster.Client(t)
 	var meddling sync.WaitGroup
 	meddling.Go(func() {
@@ -114,12 +111,16 @@ func TestDeleteallInPartsWithOthers(t *testing.T) {
 			_ = other.Delete(t.Context(), fmt.Sprintf("/w/%04d", i+1))
 		}
 	})
-	err := d.InBatches("/w")
+	var d *batchdelete.Deletion
+	withCall(t, cluster, func(call *call) error {
+		d = call.newDeletion(c, 100)
+		return d.InBatches("/w")
+	})
 	meddling.Wait()
 	if _, there, err := c.Exists(t.Context(), "/w"); there || err != nil {
 		t.Errorf("/w is there: %v, %v", there, err)
 	}
-	if err != nil || d.Deleted < 2_900 {
-		t.Errorf("%d deleted, %v", d.Deleted, err)
+	if d.Deleted < 2_900 {
+		t.Errorf("%d deleted", d.Deleted)
 	}
 }

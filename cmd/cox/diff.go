@@ -73,7 +73,7 @@ func runDiff(c *call) error {
 		if p.Same() || (p.Old == nil || p.New == nil) && unknown != "" && nodepath.Within(p.Path(), unknown) {
 			continue
 		}
-		c.shell.status = exitFailed
+		c.setStatus(exitFailed)
 		if err := c.printDifference(p); err != nil {
 			return err
 		}
@@ -94,7 +94,7 @@ func (c *call) exportable(root string, nodes iter.Seq2[export.Node, error], with
 			if !*withLeased {
 				n.Key.Lease = 0
 			}
-			if !n.Omitted(c.shell.wholePath(nodepath.Join(root, n.Path))) && !yield(n, err) {
+			if !n.Omitted(c.endpoint().wholePath(nodepath.Join(root, n.Path))) && !yield(n, err) {
 				return
 			}
 		}

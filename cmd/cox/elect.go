@@ -29,7 +29,7 @@ run and terminated. COXSWAIN_TERM is set to the same value as COXSWAIN_FENCE.
 }
 
 func runElect(c *call) error {
-	path, err := c.pathOf(c.Args[0], layout.ElectionsRoot)
+	path, err := c.PathOf(c.Args[0], layout.ElectionsRoot)
 	if err != nil {
 		return err
 	}

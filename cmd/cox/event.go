@@ -15,8 +15,7 @@ type eventRecord struct {
 	Event  eventFields `json:"event"`            // the change
 	Reason string      `json:"reason,omitempty"` // why the watch ended; only for the type `Ended`
 
-	// bare omits the "WATCHER::" prefix. The watch command sets it, since it prints only events.
-	bare   bool
+	bare   bool // omit the "WATCHER::" prefix
 	values bool // print the node's data
 	times  bool // the text has a time column
 	event  client.Event
@@ -59,6 +58,17 @@ func newWatchEndRecord(w watch) *eventRecord {
 		r.Event.Path = w.path
 	}
 	return r
+}
+
+// omitPrefix removes "WATCHER::" from the text, for a command that prints only events.
+func (r *eventRecord) omitPrefix() { r.bare = true }
+
+// addTime adds the node's modification time.
+func (r *eventRecord) addTime() { r.times, r.Event.TimeMS = true, r.event.Stat.MtimeMS }
+
+// addBefore adds the data that the node had before the event.
+func (r *eventRecord) addBefore(data []byte) {
+	r.Event.Before, r.before = new(render.NewDataJSON(data)), data
 }
 
 func (r *eventRecord) PrintText(o *render.Output) {

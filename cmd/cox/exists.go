@@ -49,9 +49,9 @@ func runExists(c *call) error {
 	if there {
 		r.Stat = render.NewStatJSON(stat)
 	} else {
-		c.shell.status = exitFailed
+		c.setStatus(exitFailed)
 	}
 	err = c.print(r)
-	c.keepWatch(w, dataWatch)
+	c.watches().keep(w, dataWatch, c.Args[0], c.out)
 	return err
 }

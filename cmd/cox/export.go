@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
@@ -126,7 +124,7 @@ func (e *exporter) begin() error {
 	if e.Has("zxids") {
 		guard = e.zxid
 	}
-	return e.out.PrintJSON(export.NewHeader(e.root, guard).WithLogins(modeOf(who), e.shell.wholePath(e.root)))
+	return e.out.PrintJSON(export.NewHeader(e.root, guard).WithLogins(modeOf(who), e.endpoint().wholePath(e.root)))
 }
 
 func (e *exporter) printNode(n export.Node) error {
@@ -134,7 +132,7 @@ func (e *exporter) printNode(n export.Node) error {
 	if n.Path != "" {
 		path = nodepath.Join(e.root, n.Path)
 	}
-	if err := e.printNamespace(namespace.At(e.shell.wholePath(path))); err != nil {
+	if err := e.printNamespace(namespace.At(e.endpoint().wholePath(path))); err != nil {
 		return err
 	}
 	if n.Key != (export.Key{}) {
@@ -142,7 +140,7 @@ func (e *exporter) printNode(n export.Node) error {
 			return err
 		}
 	}
-	if n.Omitted(e.shell.wholePath(path)) {
+	if n.Omitted(e.endpoint().wholePath(path)) {
 		if n.Kind == znode.Ephemeral {
 			e.omitted++
 		}
@@ -167,16 +165,16 @@ func (e *exporter) printNamespace(name namespace.Scope) error {
 	if !exists {
 		return err
 	}
-	return e.out.PrintJSON(exportline.NamespaceRecord(n, e.shell.wholePath(e.root)))
+	return e.out.PrintJSON(exportline.NamespaceRecord(n, e.endpoint().wholePath(e.root)))
 }
 
 // printQuotas prints the current quotas at and below the root.
 func (e *exporter) printQuotas() error {
-	cluster, _, err := e.scopedCluster()
+	cluster, err := e.cluster()
 	if err != nil {
 		return err
 	}
-	root := e.shell.wholePath(e.root)
+	root := e.endpoint().wholePath(e.root)
 	var quotas []access.Quota
 	ctx, cancel := e.requestContext()
 	defer cancel()
@@ -231,18 +229,6 @@ func notReadable(paths []string, advice string) error {
 	return &client.Error{Code: client.ErrNoAuth.(client.Code), Path: paths[0], Detail: detail + "; " + advice}
 }
 
-// some lists the first five paths, followed by the number of remaining ones.
-func some(paths []string) string {
-	const shown = 5
-	if len(paths) <= shown {
-		return strings.Join(paths, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(paths[:shown], ", "), len(paths)-shown)
-}
-
-// errStopped is returned by a visit function to end a subtree walk early.
-var errStopped = errors.New("stopped")
-
 // nodes iterates over a consistent snapshot of the subtree at root, in path order. It omits the
 // service's reserved nodes unless root is one of them. After the last node, *unreadable lists the
 // paths that the user may not read.
@@ -252,7 +238,7 @@ func (c *call) nodes(root string, unreadable *[]string, with ...client.ReadOptio
 			n := export.Node{
 				Path: nodepath.Relative(e.Path, root),
 				Data: e.Data, Null: e.Null, Kind: e.Stat.Kind, TTLMS: e.Stat.TTLMS, Mzxid: e.Stat.Mzxid, ACL: e.ACL,
-				Counters: countersOf(e.Stat), Key: exportline.KeyOf(c.shell.wholePath(e.Path), e.Stat),
+				Counters: countersOf(e.Stat), Key: exportline.KeyOf(c.endpoint().wholePath(e.Path), e.Stat),
 			}
 			if !yield(n, nil) {
 				return errStopped

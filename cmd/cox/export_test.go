@@ -3,7 +3,6 @@ package main
 import (
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -194,35 +192,29 @@ func TestImportSavedByAnyEditor(t *testing.T) {
 	}
 }
 
-// planned returns the plan of import --replace for a text.
-func planned(t *testing.T, cluster *servertest.Cluster, text string) *importPlan {
-	t.Helper()
-	s := &shell{mode: oneShot, verbs: allVerbs(), servers: cluster.Addrs(), timeout: timeoutDefault, out: render.New(io.Discard, io.Discard)}
-	t.Cleanup(func() { _ = s.closeSession() })
-	file, err := export.Read(strings.NewReader(text), export.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(file.Close)
-	p := &importPlan{call: &call{verb: importVerb(), ctx: t.Context(), shell: s, out: s.out, timeout: s.timeout}, file: file, replace: true}
-	if err := p.make(); err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
-
 // A node that another session changes between the comparison and the write is not overwritten.
 func TestImportNoticesOthers(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	c := cluster.Client(t)
 	fill(t, c, []string{"/a", "/a/b"})
-	p := planned(t, cluster, `{"coxswain_export":1,"root":"/a"}`+"\n"+`{"path":"b","data":"file"}`+"\n")
-	if _, err := c.Set(t.Context(), "/a/b", []byte("other")); err != nil {
+	file, err := export.Read(strings.NewReader(`{"coxswain_export":1,"root":"/a"}`+"\n"+`{"path":"b","data":"file"}`+"\n"), export.Options{})
+	if err != nil {
 		t.Fatal(err)
 	}
-	if f := p.call.shell.describe(p.carryOut()); f.Message != "mismatch: /a/b (modified by another session during the import; run it again)" {
-		t.Errorf("%+v", f)
+	defer file.Close()
+	_, _, stderr := coxWith(t.Context(), cluster, func(call *call) error {
+		p := &importPlan{call: call, file: file, replace: true}
+		if err := p.make(); err != nil {
+			return err
+		}
+		if _, err := c.Set(t.Context(), "/a/b", []byte("other")); err != nil {
+			return err
+		}
+		return p.carryOut()
+	}, "", "test")
+	if stderr != "cox: mismatch: /a/b (modified by another session during the import; run it again)\n" {
+		t.Error(stderr)
 	}
 	if node, err := c.Get(t.Context(), "/a/b"); err != nil || string(node.Data) != "other" {
 		t.Errorf("%q %v", node.Data, err)

@@ -47,7 +47,7 @@ func (e *exporter) completeKey(path string, k *export.Key) (err error) {
 // readOrigins returns the source's revisions of the children of keys, or nil if no mirror has written
 // them. A mirror's own writes follow the order of paths.
 func (e *exporter) readOrigins(keys string) (map[string]znode.Origin, error) {
-	cluster, _, err := e.scopedCluster()
+	cluster, err := e.cluster()
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func (e *exporter) readOrigins(keys string) (map[string]znode.Origin, error) {
 	defer cancel()
 	mirrors, err := plumbing.Mirrors(ctx, cluster, "/")
 	if err != nil || !slices.ContainsFunc(mirrors, func(m wire.MirrorState) bool {
-		return m.Phase == wire.MirrorStandby && nodepath.Within(e.shell.wholePath(keys), m.Path)
+		return m.Phase == wire.MirrorStandby && nodepath.Within(e.endpoint().wholePath(keys), m.Path)
 	}) {
 		return nil, err
 	}
@@ -127,9 +127,13 @@ func (e *exporter) listAsMirror(dir string, visit func(znode.Delta)) (listed boo
 	if e.Stale() {
 		return false, nil
 	}
+	cl, err := e.client()
+	if err != nil {
+		return false, err
+	}
 	for from := (wire.Checkpoint{Next: "/"}); !from.Complete(); {
 		ctx, cancel := e.requestContext()
-		b, err := plumbing.MirrorBatchWithLeases(ctx, e.shell.client, dir, wire.Cluster{}, from)
+		b, err := plumbing.MirrorBatchWithLeases(ctx, cl, dir, wire.Cluster{}, from)
 		cancel()
 		if errors.Is(err, client.ErrNoAuth) {
 			return false, nil

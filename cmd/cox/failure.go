@@ -29,15 +29,6 @@ const (
 // heldName is the failure name for a resource that another session holds.
 const heldName = "Held"
 
-// An operationError reports that the server rejected one operation of a transaction.
-type operationError struct {
-	cause     *client.Error
-	operation string // the operation's number and text
-}
-
-func (e *operationError) Error() string { return e.cause.Error() }
-func (e *operationError) Unwrap() error { return e.cause }
-
 // describe converts a command's error into a printable failure.
 func (s *shell) describe(err error) render.Failure {
 	var (
@@ -186,4 +177,22 @@ func (s *shell) describeServerError(e *client.Error) render.Failure {
 		f.Message += " (" + e.Detail + ")"
 	}
 	return f
+}
+
+// describeIdentity returns a hint prefix such as "you are alice; ", or "" if the servers do not
+// respond in time.
+func (s *shell) describeIdentity() string {
+	if s.client == nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), identityMax)
+	defer cancel()
+	switch who, err := s.client.WhoAmI(ctx); {
+	case err != nil:
+		return ""
+	case who.User == "":
+		return "you are not logged in; "
+	default:
+		return "you are " + who.User + "; "
+	}
 }

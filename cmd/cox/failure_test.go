@@ -40,8 +40,8 @@ func TestDescribe(t *testing.T) {
 		{errors.New("disk on fire"), "Failed", "disk on fire", ""},
 	}
 	for _, tt := range tests {
-		s := &shell{mode: interactive, servers: []string{"a:1"}}
-		s.address.Store("a:1")
+		s := &shell{mode: interactive, endpoint: endpoint{servers: []string{"a:1"}}}
+		s.connected("a:1")
 		f := s.describe(tt.err)
 		if f.Name != tt.name || f.Message != tt.want || !strings.Contains(f.Hint, tt.hint) || f.Exit != exitFailed {
 			t.Errorf("%v:\ngot  %+v\nwant %s: %s", tt.err, f, tt.name, tt.want)

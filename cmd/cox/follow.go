@@ -23,11 +23,3 @@ func (c *call) follow(cl *client.Client, what string, show func() (<-chan struct
 		}
 	}
 }
-
-// renewingClient returns a client that opens a new session if its session expires, provided that
-// cox is running a single command. It is for commands that hold no locks, and at most registrations
-// that are recreated automatically.
-func (c *call) renewingClient() (*client.Client, error) {
-	c.shell.renew = c.shell.mode == oneShot
-	return c.client()
-}

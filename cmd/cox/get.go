@@ -105,7 +105,7 @@ func runGet(c *call) error {
 	}
 	r := &gotRecord{
 		Path: c.Args[0], DataJSON: render.NewDataJSON(node.Data), Stat: render.NewStatJSON(node.Stat), node: node, options: &c.Command,
-		exact: c.shell.mode == oneShot && !c.Has(parse.Stat.Long) && !c.Has(parse.Watch.Long),
+		exact: c.single() && !c.Has(parse.Stat.Long) && !c.Has(parse.Watch.Long),
 	}
 	switch {
 	case c.Has("base64"):
@@ -114,7 +114,7 @@ func runGet(c *call) error {
 		r.DataJSON = render.DataJSON{Data: hex.EncodeToString(node.Data), Encoding: "hex"}
 	}
 	err = c.print(r)
-	c.keepWatch(w, dataWatch)
+	c.watches().keep(w, dataWatch, c.Args[0], c.out)
 	return err
 }
 

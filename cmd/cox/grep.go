@@ -95,8 +95,8 @@ func runGrep(c *call) error {
 		r.PrintText(c.out)
 		return nil
 	}, client.WithData())
-	if err == nil && !found && c.shell.status != exitNoAnswer {
-		c.shell.status = exitFailed
+	if err == nil && !found {
+		c.setStatus(exitFailed)
 	}
 	return err
 }

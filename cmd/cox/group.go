@@ -105,9 +105,7 @@ func (c *call) listMembers(path string) error {
 }
 
 func (c *call) joinGroup(path string) error {
-	// For a single command, replace the session if it expires. The member then rejoins in the new
-	// one.
-	c.shell.renew = c.shell.mode == oneShot
+	c.renewSession()
 	cl, program, err := c.holder(c.ctx)
 	if err != nil {
 		return err
@@ -136,7 +134,8 @@ func (r *joinedRecord) PrintText(o *render.Output) { o.Printf("Joined %s as %s\n
 
 // watchMembers prints the group's current members, and then every change until Ctrl-C.
 func (c *call) watchMembers(path string) error {
-	cl, err := c.renewingClient()
+	c.renewSession()
+	cl, err := c.client()
 	if err != nil {
 		return err
 	}

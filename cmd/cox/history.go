@@ -7,8 +7,8 @@ import (
 
 func historyVerb() *verb {
 	return &verb{
-		Syntax: parse.Syntax{Name: "history"},
-		where:  atPrompt, group: "Session",
+		Syntax:   parse.Syntax{Name: "history"},
+		atPrompt: true, group: "Session",
 		offline: true,
 		summary: "list recent commands",
 		details: `Commands are numbered from the start of this shell; pass a number to redo. The arrow keys and Ctrl-R

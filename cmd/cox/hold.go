@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
@@ -25,12 +24,12 @@ func (c *call) holder(ctx context.Context) (*client.Client, *run.Program, error)
 	switch {
 	case err != nil:
 		return nil, nil, err
-	case ok && c.shell.mode != oneShot:
+	case ok && !c.single():
 		return nil, nil, c.Misuse("--session is not available in the shell or in scripts")
-	case ok && c.shell.shared != nil:
+	case ok && c.sharesSession():
 		return nil, nil, c.Misuse("--session cannot be used with --session-file, whose timeout is already set")
 	case ok:
-		c.shell.sessionTimeout = d
+		c.setSessionTimeout(d)
 	}
 	cl, err := c.clientWithin(ctx)
 	return cl, program, err
@@ -41,41 +40,11 @@ func (c *call) findProgram() (*run.Program, error) {
 	if c.Program == nil {
 		return nil, nil
 	}
-	p := &run.Program{Args: c.Program, Servers: c.shell.connectString(), TLS: c.shell.variables(), Out: c.out}
-	if c.shell.mode == oneShot {
-		p.Stdin = c.shell.in
+	p := new(c.newProgram())
+	if c.single() {
+		p.Stdin = c.stdin()
 	}
 	return p, p.Find()
-}
-
-// clientWithin returns the client for a command that will wait for other sessions until ctx is
-// done. It gives up connecting after the request timeout or at ctx's deadline, whichever is sooner,
-// but treats the deadline as at least connectMin away.
-func (c *call) clientWithin(ctx context.Context) (*client.Client, error) {
-	most := c.timeout
-	if deadline, ok := ctx.Deadline(); ok {
-		most = min(most, max(time.Until(deadline), connectMin))
-	}
-	requestCtx, cancel := context.WithTimeout(c.ctx, most)
-	defer cancel()
-	if c.shell.client != nil {
-		return c.shell.client, c.shell.client.Sync(requestCtx)
-	}
-	return c.shell.connect(requestCtx)
-}
-
-// session returns the command's session in the form that package run uses.
-func (c *call) session(cl *client.Client) run.Session {
-	return run.Session{Client: cl, Server: c.shell.server, Out: c.out}
-}
-
-// report returns a reporter of connection problems for an activity, named by what, that runs until
-// the user stops it. If --timeout is set, it notes that the option does not limit the activity.
-func (c *call) report(cl *client.Client, what string) *run.StatusReporter {
-	if c.limited {
-		c.out.Note("%s has no time limit: --timeout limits each request", what)
-	}
-	return c.session(cl).Report(what)
 }
 
 // hold runs the program p while h is held or, if p is nil, prints held and waits for Ctrl-C. It
@@ -83,7 +52,7 @@ func (c *call) report(cl *client.Client, what string) *run.StatusReporter {
 func (c *call) hold(h *run.Holding, p *run.Program, variables []string, held render.Answer) error {
 	var err error
 	if p != nil {
-		c.shell.printEvents()
+		c.watches().flush()
 		var exit run.Exit
 		if exit, err = h.Run(c.ctx, p, variables); err == nil {
 			err = c.programExited(exit)
@@ -97,7 +66,7 @@ func (c *call) hold(h *run.Holding, p *run.Program, variables []string, held ren
 	if releaseErr == nil || err != nil {
 		return err
 	}
-	c.shell.unanswered = true
+	c.markUnanswered()
 	releaseErr = fmt.Errorf("%s is not released yet; it will be when the session ends: %w", h.Path, releaseErr)
 	if p == nil {
 		return releaseErr
@@ -105,19 +74,6 @@ func (c *call) hold(h *run.Holding, p *run.Program, variables []string, held ren
 	// Print the error from the release instead of returning it, so that cox still exits with the
 	// program's status.
 	c.out.Note("%v", releaseErr)
-	return nil
-}
-
-// programExited handles the exit of the user's program. When cox runs a single command, it adopts
-// the program's exit status. In the shell or a script, it returns an error if the program failed.
-func (c *call) programExited(exit run.Exit) error {
-	single := c.shell.mode == oneShot
-	c.shell.programRan = single
-	status, known := exit.Status()
-	if exit.Err != nil && (!single || !known) {
-		return fmt.Errorf("%s: %w", c.Program[0], exit.Err)
-	}
-	c.shell.status = status
 	return nil
 }
 

@@ -12,6 +12,9 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
+// importConflictsShown is the number of conflicts that an import lists.
+const importConflictsShown = 20
+
 func importVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
@@ -163,14 +166,14 @@ func runImport(c *call) error {
 // readExport opens an export file, or standard input for "-". If the file has several mistakes, it
 // prints them before returning the error.
 func (c *call) readExport(name string, options export.Options) (*export.File, error) {
-	in, shown := c.shell.in, "standard input"
+	in, shown := c.stdin(), "standard input"
 	if name != "-" {
 		file, err := os.Open(name)
 		if err != nil {
 			return nil, err
 		}
 		in, shown = file, name
-	} else if c.shell.mode != oneShot {
+	} else if !c.single() {
 		return nil, c.Misuse("cannot import standard input in the shell or a script; name a file")
 	}
 	file, err := export.Read(in, options)

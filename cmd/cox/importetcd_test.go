@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -10,7 +11,7 @@ import (
 
 func TestImportForEtcdNamesItsReplacement(t *testing.T) {
 	var out strings.Builder
-	status := runCommandLine([]string{"cox", "import", "--etcd", "-"}, strings.NewReader(`{"header":{"revision":7}}`), &out, &out)
+	status := runCommandLine(context.Background(), allVerbs(), []string{"cox", "import", "--etcd", "-"}, strings.NewReader(`{"header":{"revision":7}}`), &out, &out)
 	if status == 0 || !strings.Contains(out.String(), "use coxswain import --from-etcd") {
 		t.Errorf("status %d: %s", status, &out)
 	}

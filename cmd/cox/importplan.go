@@ -107,9 +107,9 @@ func (p *importPlan) make() error {
 		if pair.New != nil {
 			step.bytes += len(pair.New.ACL.String())
 		}
-		step.bytes += len(step.path) + importOpBytes
+		step.bytes += len(step.path) + bytesPerOp
 		if step.leased() {
-			step.bytes += len(step.path) + importOpBytes
+			step.bytes += len(step.path) + bytesPerOp
 		}
 		if pair.New != nil {
 			p.planCounters(pair, &step)

@@ -48,7 +48,7 @@ func modeOf(who client.Identity) access.Mode {
 // inspectDestination finds the file's namespaces that the cluster lacks. The import creates those that
 // keep their name.
 func (p *importPlan) inspectDestination() error {
-	cluster, _, err := p.call.scopedCluster()
+	cluster, err := p.call.cluster()
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (p *importPlan) inspectDestination() error {
 
 // wholePath returns the path in the cluster of the file's node at the relative path.
 func (p *importPlan) wholePath(path string) string {
-	return p.call.shell.wholePath(p.file.Path(&export.Node{Path: path}))
+	return p.call.endpoint().wholePath(p.file.Path(&export.Node{Path: path}))
 }
 
 func (p *importPlan) inNamespace(wholePath string) (exists bool, err error) {
@@ -90,7 +90,7 @@ func (p *importPlan) inNamespace(wholePath string) (exists bool, err error) {
 // lookUpNamespace returns the named namespace, if it exists. Its limits are zero if the user may read
 // only a part of it.
 func (c *call) lookUpNamespace(name string) (_ access.Namespace, exists bool, _ error) {
-	cluster, _, err := c.scopedCluster()
+	cluster, err := c.cluster()
 	if err != nil {
 		return access.Namespace{}, false, err
 	}
@@ -137,7 +137,10 @@ func (p *importPlan) checkExposure(pair export.Pair) (err error) {
 
 // createNamespaces creates the missing namespaces without quotas, which createQuotas sets later.
 func (p *importPlan) createNamespaces() error {
-	cluster := p.call.shell.cluster
+	cluster, err := p.call.cluster()
+	if err != nil {
+		return err
+	}
 	for _, n := range p.destination.missing {
 		ctx, cancel := p.call.requestContext()
 		err := admin.NamespacesOf(cluster).Create(ctx, admin.NamespaceSpec{Namespace: n.Namespace(), PublishDNS: n.DNS})

@@ -24,11 +24,15 @@ func (p *importPlan) noteUse(pair export.Pair) {
 // use, whose programs a new limit could stop. It runs after the nodes are written, because they may
 // exceed a quota.
 func (p *importPlan) createQuotas() error {
+	cluster, err := p.call.cluster()
+	if err != nil {
+		return err
+	}
 	var created, different, inUse, denied []string
 	for _, record := range p.file.Quotas {
 		q, path := record.At(p.wholePath(record.Path)), p.file.Path(&export.Node{Path: record.Path})
 		ctx, cancel := p.call.requestContext()
-		above, err := p.call.shell.cluster.Quotas(ctx, q.Path)
+		above, err := cluster.Quotas(ctx, q.Path)
 		switch last := len(above) - 1; {
 		case err != nil:
 		case last >= 0 && above[last].Path == q.Path:
@@ -39,7 +43,7 @@ func (p *importPlan) createQuotas() error {
 			inUse = append(inUse, q.Path)
 		default:
 			if !p.dryRun {
-				err = admin.ChangeQuota(ctx, p.call.shell.cluster, q.Path, func(stored *access.Quota) { *stored = q })
+				err = admin.ChangeQuota(ctx, cluster, q.Path, func(stored *access.Quota) { *stored = q })
 			}
 			if err == nil {
 				created = append(created, q.Path)

@@ -26,7 +26,7 @@ func (s *shell) runInteractive(ctx context.Context) int {
 	s.history = openHistory(historyPath(os.Getenv))
 	editor := newLineEditor(s)
 	s.lines = editor
-	if err := s.askPassword(); err != nil {
+	if err := s.askPassword(s.askSecret); err != nil {
 		s.failed(err, 0)
 	} else {
 		s.greet(ctx)

@@ -195,7 +195,7 @@ var jsonTables = map[string][]jsonTable{
 }
 
 // ls and du stream their objects field by field, so only these types describe them.
-// TestStreamedJSONMatchesItsType compares the two.
+// TestStreamedJSONMatchesReference compares the output with their tables.
 type (
 	streamedNames struct {
 		Path     string         `json:"path"`           // the parent's path

@@ -13,7 +13,6 @@ import (
 	"unicode"
 
 	"github.com/coxswain-io/coxswain/internal/test/support/generated"
-	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 // commands returns the commands that print the table's object, or nil if the title names an object.
@@ -127,31 +126,6 @@ func TestJSONReferenceIsComplete(t *testing.T) {
 	for name, declaration := range generated.NewSource(t, "../..").Structs(here) {
 		if slices.ContainsFunc(declaration.Fields.List, isJSON) && !listed[here+"."+name] {
 			t.Errorf("jsonTables lacks the type %s", name)
-		}
-	}
-}
-
-func TestStreamedJSONMatchesItsType(t *testing.T) {
-	t.Parallel()
-	cluster := servertest.Start(t, 1)
-	fill(t, cluster.Client(t), []string{"/a", "/a/b"})
-	for command, typed := range map[string]any{
-		"ls --page 1": new(streamedNames), "ls -l --page 1": new(streamedEntries),
-		"ls -R": new(streamedPaths), "du --memory": new(streamedUsage),
-	} {
-		status, printed, stderr := cox(cluster, "", strings.Fields("--json "+command+" /a")...)
-		var fields map[string]any
-		if status != 0 || json.Unmarshal([]byte(printed), &fields) != nil || json.Unmarshal([]byte(printed), typed) != nil {
-			t.Fatalf("%s exits with %d and prints %s%s", command, status, printed, stderr)
-		}
-		for _, f := range generated.NewSource(t, "../..").Fields(reflect.TypeOf(typed).Elem()) {
-			if _, ok := fields[f.Name]; !ok {
-				t.Errorf("%s does not print %s", command, f.Name)
-			}
-			delete(fields, f.Name)
-		}
-		if len(fields) > 0 {
-			t.Errorf("%T lacks %v", typed, fields)
 		}
 	}
 }

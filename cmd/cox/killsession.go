@@ -38,7 +38,7 @@ func runKillSession(c *call) error {
 	if err != nil {
 		return err
 	}
-	if err := c.shell.scope.CheckSession(c.ctx, cl, id); err != nil {
+	if err := c.endpoint().scope.CheckSession(c.ctx, cl, id); err != nil {
 		return err
 	}
 	if err := cl.KillSession(c.ctx, id); err != nil {

@@ -33,7 +33,7 @@ func TestKillSession(t *testing.T) {
 		t.Errorf("/e is there: %v, %v", there, err)
 	}
 	own := c.Session().ID
-	if f := (&shell{}).describe(c.KillSession(t.Context(), own)); !strings.HasPrefix(f.Message, "bad arguments: session "+own.String()+" (") {
+	if f := described(cluster, c.KillSession(t.Context(), own)); !strings.HasPrefix(f, "cox: bad arguments: session "+own.String()+" (") {
 		t.Errorf("its own: %+v", f)
 	}
 	status, _, stderr = cox(cluster, "session\nkill-session "+id+"\n")

@@ -47,7 +47,7 @@ func parseRate(text string) (perSecond float64, ok bool) {
 }
 
 func runLimiter(c *call) error {
-	path, pathErr := c.pathOf(c.Args[0], layout.LimitersRoot)
+	path, pathErr := c.PathOf(c.Args[0], layout.LimitersRoot)
 	take, takeErr := c.Number("take", math.MaxInt32, 1)
 	burst, burstErr := c.Number("burst", math.MaxInt32, take)
 	rate, valid := parseRate(c.Values["rate"])
@@ -64,7 +64,7 @@ func runLimiter(c *call) error {
 		return err
 	}
 	defer cancel()
-	c.shell.asks = c.Has(tryOption.Long)
+	c.setAsks(c.Has(tryOption.Long))
 	cl, program, err := c.holder(waiting)
 	if err != nil {
 		return err
@@ -90,6 +90,6 @@ func runLimiter(c *call) error {
 	case program == nil:
 		return nil
 	}
-	c.shell.asks = false
+	c.setAsks(false)
 	return c.hold(c.session(cl).HoldNothing(path), program, nil, nil)
 }

@@ -1,6 +1,10 @@
 package main
 
-import "context"
+import (
+	"context"
+
+	"github.com/coxswain-io/coxswain/client"
+)
 
 // A lineSource reads lines from a script or a terminal. next returns io.EOF after the last line.
 type lineSource interface {
@@ -9,7 +13,7 @@ type lineSource interface {
 
 // nextLine returns the next line of the input. While it waits, it prints events as they come.
 func (s *shell) nextLine(ctx context.Context, prompt string) (string, error) {
-	s.printEvents()
+	s.watches.flush()
 	above := func(print func()) { print() }
 	if e, ok := s.lines.(*lineEditor); ok {
 		above = e.printAbove
@@ -17,10 +21,37 @@ func (s *shell) nextLine(ctx context.Context, prompt string) (string, error) {
 	stop, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
-		s.relayEvents(stop, above)
+		s.watches.relayEvents(stop, above, func() <-chan struct{} { return s.reportState(above) })
 	}()
 	line, err := s.lines.next(ctx, prompt)
 	close(stop)
 	<-stopped
 	return line, err
+}
+
+// reportState prints the session's state if it has changed since the last call, and returns a
+// channel that is closed at the next change. It does nothing and returns nil unless the shell is
+// interactive and has a session.
+func (s *shell) reportState(above func(print func())) <-chan struct{} {
+	if s.mode != interactive || s.client == nil {
+		return nil
+	}
+	state, changed := s.client.State()
+	if state == s.reported {
+		return changed
+	}
+	s.reported = state
+	above(func() {
+		switch state {
+		case client.Suspended:
+			s.out.PrintSentence("session suspended: the connection to %s is lost, looking for a server", s.server())
+		case client.Connected:
+			s.out.PrintSentence("session connected to %s", s.server())
+		case client.Expired:
+			s.out.PrintSentence("session expired: its ephemeral nodes and watches are gone; connect opens a new one")
+		}
+		// Ignore a flush error. If the terminal is gone, reading the next line reports it.
+		_ = s.out.Flush()
+	})
+	return changed
 }

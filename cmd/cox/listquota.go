@@ -104,7 +104,7 @@ func (c *call) listQuotas(cl *client.Client) error {
 
 // listAllQuotas prints all quotas within the shell's root.
 func (c *call) listAllQuotas() error {
-	cl, _, err := c.scopedCluster()
+	cl, err := c.cluster()
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (c *call) listAllQuotas() error {
 	if err != nil {
 		return err
 	}
-	top := c.shell.wholePath("/")
+	top := c.endpoint().wholePath("/")
 	all = slices.DeleteFunc(all, func(q client.QuotaUse) bool { return !nodepath.Within(q.Path, top) })
 	for i := range all {
 		all[i].Path = "/" + nodepath.Relative(all[i].Path, top)

@@ -71,7 +71,7 @@ Use COXSWAIN_LOCK and COXSWAIN_FENCE to make writes conditional on holding the l
 }
 
 func runLock(c *call) error {
-	path, err := c.pathOf(c.Args[0], layout.LocksRoot)
+	path, err := c.PathOf(c.Args[0], layout.LocksRoot)
 	if err != nil {
 		return err
 	}
@@ -134,11 +134,11 @@ type unlockedRecord struct {
 func (r *unlockedRecord) PrintText(o *render.Output) { o.Printf("Unlocked %s\n", r.Path) }
 
 func runUnlock(c *call) error {
-	path, err := c.pathOf(c.Args[0], layout.LocksRoot)
+	path, err := c.PathOf(c.Args[0], layout.LocksRoot)
 	if err != nil {
 		return err
 	}
-	if c.shell.mode == oneShot && c.shell.shared == nil {
+	if c.single() && !c.sharesSession() {
 		return c.Misuse("unlock needs the session that holds the lock: cox --session-file FILE (help session)")
 	}
 	cl, err := c.client()

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -259,31 +258,27 @@ func TestLockWithoutQuorum(t *testing.T) {
 	testkit.SkipSlow(t)
 	t.Parallel()
 	cluster := servertest.Start(t, 3)
-	var out, errs strings.Builder
-	s := &shell{mode: script, verbs: allVerbs(), servers: cluster.Addrs(), timeout: timeoutDefault, out: render.New(&out, &errs)}
-	if err := s.runLine(t.Context(), "sync"); err != nil {
-		t.Fatal(err)
-	}
-	leader := cluster.Leader()
-	for i := range cluster.Len() {
-		if i != leader {
-			cluster.Stop(i)
-		}
-	}
 	const limit = 30 * time.Second // far from the minute that a request may take
-	begin := time.Now()
-	status, _, stderr := cox(cluster, "", "--timeout", "1m", "lock", "--wait", "100ms", "a", "--", "echo", "never")
-	if took := time.Since(begin); status != exitFailed || took > limit || !strings.HasPrefix(stderr, "cox: no quorum: ") {
-		t.Errorf("exit status %d after %v, %s", status, took, stderr)
-	}
-	for _, line := range []string{"lock --timeout 100ms a -- echo never", "lock --timeout 1m --wait 100ms a -- echo never"} {
-		if f := s.describe(s.runLine(t.Context(), line)); f.Name != "Timeout" || time.Since(begin) > limit {
-			t.Errorf("%s: %+v after %v", line, f, time.Since(begin))
+	var begin time.Time
+	loseQuorum := func(c *call) error {
+		leader := cluster.Leader()
+		for i := range cluster.Len() {
+			if i != leader {
+				cluster.Stop(i)
+			}
 		}
+		c.markUnanswered()
+		begin = time.Now()
+		status, _, stderr := cox(cluster, "", "--timeout", "1m", "lock", "--wait", "100ms", "a", "--", "echo", "never")
+		if took := time.Since(begin); status != exitFailed || took > limit || !strings.HasPrefix(stderr, "cox: no quorum: ") {
+			t.Errorf("exit status %d after %v, %s", status, took, stderr)
+		}
+		return nil
 	}
-	s.unanswered = true
-	_ = s.closeSession() // nobody is there to answer
-	if strings.Contains(out.String(), "never") {
-		t.Errorf("%q", out.String())
+	// The script's session was opened before the quorum was lost.
+	const script = "sync\ntest\nlock --timeout 100ms a -- echo never\nlock --timeout 1m --wait 100ms a -- echo never\n"
+	_, stdout, stderr := coxWith(t.Context(), cluster, loseQuorum, script, "--json", "--keep-going")
+	if strings.Count(stderr, `"name":"Timeout"`) != 2 || time.Since(begin) > limit || strings.Contains(stdout, "never") {
+		t.Errorf("after %v: %s%s", time.Since(begin), stdout, stderr)
 	}
 }

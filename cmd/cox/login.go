@@ -11,7 +11,7 @@ func loginVerb() *verb {
 				parse.Setting("", "token-file", "FILE", "read a token from the file's first line"),
 			},
 		},
-		aliases: []string{"addauth"}, timeoutPerRequest: true, where: inSession, group: "Access",
+		aliases: []string{"addauth"}, timeoutPerRequest: true, inSession: true, group: "Access",
 		summary: "log in with a new session",
 		details: `Closes the current session, removing its ephemeral nodes and watches. Use --user to log in for a
 single command or when starting the shell.
@@ -35,7 +35,7 @@ func runLogin(c *call) error {
 	l.insecure = c.shell.login.insecure
 	before := c.shell.login
 	c.shell.login = l
-	if err := c.shell.askPassword(); err != nil {
+	if err := c.shell.askPassword(c.askSecret); err != nil {
 		c.shell.login = before
 		return err
 	}

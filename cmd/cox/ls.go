@@ -12,6 +12,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
+// pageMax bounds ls --page. A server returns fewer if they do not fit into a reply.
+const pageMax = 1_000_000
+
 func lsVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
@@ -72,7 +75,7 @@ func runLs(c *call) error {
 		}
 		return err
 	}
-	c.keepWatch(w, childWatch)
+	c.watches().keep(w, childWatch, c.Args[0], c.out)
 	return nil
 }
 
@@ -126,7 +129,7 @@ func (l *listing) read(cl *client.Client, after string, options []client.ReadOpt
 
 func (l *listing) printPage(page *client.Page, first bool) error {
 	if first {
-		l.call.shell.printEvents()
+		l.call.watches().flush()
 		l.begin()
 	}
 	for i := range page.Children {

@@ -133,10 +133,16 @@ func cmpzxid(ts *testscript.TestScript, neg bool, args []string) {
 // TestHelp compares what help says with testdata/help.txt, all commands in one file. Run with -update after a change, and
 // read the difference: it is what users learn from.
 func TestHelp(t *testing.T) {
-	verbs := allVerbs()
-	got := overview(verbs, render.WidthDefault) + "\n== cox help all\n\n" + summaries(verbs, render.WidthDefault)
-	for _, v := range withSubcommands(verbs) {
-		got += "\n== cox help " + v.Name + "\n\n" + v.explain(render.WidthDefault)
+	help := func(topic string) string {
+		var out strings.Builder
+		runCommandLine(t.Context(), allVerbs(), strings.Fields("cox help "+topic), nil, &out, &out)
+		return out.String()
+	}
+	got := help("") + "\n== cox help all\n\n" + help("all")
+	for _, v := range allVerbs() {
+		for _, topic := range append([]*verb{v}, v.subcommands...) {
+			got += "\n== cox help " + topic.Name + "\n\n" + help(topic.Name)
+		}
 	}
 	for i, line := range strings.Split(got, "\n") {
 		if len([]rune(line)) > render.WidthDefault || strings.TrimRight(line, " ") != line {

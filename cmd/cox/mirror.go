@@ -156,7 +156,7 @@ func (c *call) runMirror(path string) error {
 	return c.explainMirror(m.Run(c.ctx))
 }
 
-func (c *call) showMirrors(path string) error { return c.mirrorStatus(c.shell.wholePath(path)) }
+func (c *call) showMirrors(path string) error { return c.mirrorStatus(c.endpoint().wholePath(path)) }
 
 func (c *call) resetMirror(path string) error {
 	m, err := c.newMirror(path, true)
@@ -181,17 +181,17 @@ func (c *call) explainMirror(err error) error {
 	case err == nil:
 		return nil
 	case ofSource:
-		c.shell.hint = "check the --from options"
+		c.setHint("check the --from options")
 	case errors.Is(err, mirror.ErrOutdatedSource):
-		c.shell.hint = "nothing was changed; see mirror status in that source"
+		c.setHint("nothing was changed; see mirror status in that source")
 	case errors.Is(err, mirror.ErrFailover):
-		c.shell.hint = "nothing was changed; add --discard-failover to lose the writes"
+		c.setHint("nothing was changed; add --discard-failover to lose the writes")
 	case errors.Is(err, mirror.ErrOtherSource):
-		c.shell.hint = "the standby may hold writes that this source lacks; check the --from options, and see mirror status"
+		c.setHint("the standby may hold writes that this source lacks; check the --from options, and see mirror status")
 	case errors.Is(err, mirror.ErrPromoted):
-		c.shell.hint = "this cluster may hold the only copy of recent writes; mirror run --both-ways follows whichever cluster is the standby"
+		c.setHint("this cluster may hold the only copy of recent writes; mirror run --both-ways follows whichever cluster is the standby")
 	case errors.Is(err, client.ErrNotEmpty):
-		c.shell.hint = "check that --from names the source, and that cox is connected to the standby; see help mirror"
+		c.setHint("check that --from names the source, and that cox is connected to the standby; see help mirror")
 	default:
 		return err
 	}
@@ -216,11 +216,11 @@ func (c *call) newMirror(path string, copier bool) (*mirror.Mirror, error) {
 		return nil, c.Misuse("--from-path %q: %s", from, err.Detail)
 	}
 	m := &mirror.Mirror{
-		Source: source.mirrorSide(from), Target: c.shell.mirrorSide(path), Timeout: c.timeout,
+		Source: mirrorSide(source, from), Target: mirrorSide(c.endpoint(), path), Timeout: c.timeout,
 		// Ignore print errors, which must not stop the mirror.
 		Notify: func(e mirror.Event) { _ = c.print(mirrorEventRecord(e)) },
 	}
-	switch whole := source.root == "" && c.shell.root == ""; {
+	switch whole := source.root == "" && c.endpoint().root == ""; {
 	case c.Has("access") && !whole:
 		return nil, c.Misuse("--access applies to whole clusters; remove the namespace, and the path from the server addresses")
 	case copier && whole:
@@ -233,21 +233,21 @@ func (c *call) hasSourceOption() bool {
 	return slices.ContainsFunc(sourceOptions(), func(o parse.Option) bool { return c.Has(o.Long) })
 }
 
-// mirrorSource returns a shell for the source cluster, configured by the --from options.
-func (c *call) mirrorSource() (_ *shell, err error) {
+// mirrorSource returns the endpoint of the source cluster, configured by the --from options.
+func (c *call) mirrorSource() (_ *endpoint, err error) {
 	from := func(option string) string { return c.Values["from-"+option] }
 	if c.Values["from"] == "" {
 		return nil, c.Misuse("%s needs --from HOST:PORT, the source cluster", c.Name())
 	}
-	s := &shell{in: c.shell.in, out: c.out, caFile: from("ca"), patient: c.shell.patient}
+	s := &endpoint{caFile: from("ca"), patient: c.endpoint().patient}
 	if s.servers, s.root, err = parse.Servers(c.Values["from"]); err != nil {
 		return nil, c.Misuse("--from: %v", err)
 	}
 	switch {
 	case c.Has("from-namespace") && from("namespace") != "/":
 		err = s.selectNamespace(from("namespace"))
-	case !c.Has("from-namespace") && s.root == "" && c.shell.namespace != "":
-		err = s.selectNamespace(string(c.shell.namespace))
+	case !c.Has("from-namespace") && s.root == "" && c.endpoint().namespace != "":
+		err = s.selectNamespace(string(c.endpoint().namespace))
 	}
 	if err == nil {
 		s.tls, err = client.LoadTLS(from("ca"), from("cert"), from("key"))
@@ -257,7 +257,7 @@ func (c *call) mirrorSource() (_ *shell, err error) {
 	}
 	s.login.insecure = c.Has("from-insecure-login")
 	if err == nil {
-		err = s.askPassword()
+		err = s.askPassword(c.askSecret)
 	}
 	if err != nil {
 		return nil, c.Misuse("--from options: %v", err)
@@ -268,7 +268,7 @@ func (c *call) mirrorSource() (_ *shell, err error) {
 
 // mirrorSide describes the subtree at path in s's cluster as one side of a mirror. Its Dial opens a
 // new session instead of using the shell's.
-func (s *shell) mirrorSide(path string) mirror.Side {
+func mirrorSide(s *endpoint, path string) mirror.Side {
 	side := mirror.Side{Path: s.wholePath(path), Address: strings.Join(s.servers, ",")}
 	side.Anonymous = s.login.user == "" && s.login.token.IsZero() && s.login.tokenFile == ""
 	side.Dial = func(ctx context.Context) (*client.Client, error) {

@@ -73,7 +73,7 @@ func (c *call) withoutMirrored(ctx context.Context, namespaces []string) (paths 
 		return nil
 	}
 	var mirrors []wire.MirrorState
-	if standby, err := c.shell.dial(ctx, c.shell.config()); err == nil {
+	if standby, err := c.endpoint().dial(ctx, c.endpoint().config()); err == nil {
 		mirrors, _ = plumbing.Mirrors(ctx, standby, "/")
 		// The error can be ignored: an unclosed session expires by itself.
 		_ = standby.Close(ctx)

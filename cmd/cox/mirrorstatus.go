@@ -145,7 +145,7 @@ func (c *call) mirrorStatus(path string) error {
 			return c.Misuse("--max-lag: %v", err)
 		}
 	}
-	cl, _, err := c.scopedCluster()
+	cl, err := c.cluster()
 	if err != nil {
 		return err
 	}

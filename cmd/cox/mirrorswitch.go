@@ -41,11 +41,11 @@ func (c *call) switchMirror(m *mirror.Mirror) (err error) {
 	}
 	err = m.Switch(c.ctx, patience)
 	if _, unfinished := errors.AsType[*mirror.UnfinishedError](err); unfinished {
-		c.shell.hint = "run the command again, or with --undo; if one cluster is lost, mirror promote --force --from in the other gives up the writes that it lacks"
+		c.setHint("run the command again, or with --undo; if one cluster is lost, mirror promote --force --from in the other gives up the writes that it lacks")
 	} else if errors.Is(err, mirror.ErrHolders) {
-		c.shell.hint = "stop that program, raise --max-wait, or add --force to proceed while it may still hold a lock, and lose its ephemeral nodes or leased keys"
+		c.setHint("stop that program, raise --max-wait, or add --force to proceed while it may still hold a lock, and lose its ephemeral nodes or leased keys")
 	} else if errors.Is(err, mirror.ErrPendingRevocation) {
-		c.shell.hint = "revoke that in the source too, and issue any replacement under another name; mirror switch --force revokes it in both clusters"
+		c.setHint("revoke that in the source too, and issue any replacement under another name; mirror switch --force revokes it in both clusters")
 	}
 	if err != nil {
 		// Return a plain error with the same text. cox derives hints from an error's type, and here
@@ -71,7 +71,7 @@ func (c *call) promoteMirror(path string) (err error) {
 	case c.Has("rehearsal") && c.hasSourceOption():
 		return c.Misuse("--rehearsal leaves the source alone, so it takes no --from options")
 	case !c.Has("rehearsal") && !c.hasSourceOption():
-		c.shell.hint = "add --from with the source's addresses, even if it is lost; or add --rehearsal to let both clusters accept writes"
+		c.setHint("add --from with the source's addresses, even if it is lost; or add --rehearsal to let both clusters accept writes")
 		return errors.New("nothing was promoted: the source would stay writable")
 	}
 	promote := mirror.Promote
@@ -84,11 +84,11 @@ func (c *call) promoteMirror(path string) (err error) {
 		withSource.Notify = func(mirror.Event) {}
 		promote = mirror.FailOver
 	}
-	cl, _, err := c.scopedCluster()
+	cl, err := c.cluster()
 	if err != nil {
 		return err
 	}
-	before, known := c.mirrorRecord(cl, c.shell.wholePath(path))
+	before, known := c.mirrorRecord(cl, c.endpoint().wholePath(path))
 	hint := failOverHint
 	if before.Outgoing() {
 		hint = takeBackHint
@@ -103,7 +103,7 @@ func (c *call) promoteMirror(path string) (err error) {
 		// so that the failover is not delayed.
 		_, err := withSource.CanSwitch(c.ctx)
 		if _, unusable := errors.AsType[*mirror.SourceError](err); !unusable {
-			c.shell.hint = "check --from-path"
+			c.setHint("check --from-path")
 			return fmt.Errorf("nothing was promoted: %s", mismatch)
 		}
 		silence = err
@@ -115,16 +115,16 @@ func (c *call) promoteMirror(path string) (err error) {
 		switch {
 		case can:
 			return c.promoteBySwitch(withSource)
-		case isSourceDown(err) && !c.Has("force") && c.mirrorReachesSource(cl, c.shell.wholePath(path)):
-			c.shell.hint = "check --from; adding --force makes the running source read-only, without waiting for its lock holders"
+		case isSourceDown(err) && !c.Has("force") && c.mirrorReachesSource(cl, c.endpoint().wholePath(path)):
+			c.setHint("check --from; adding --force makes the running source read-only, without waiting for its lock holders")
 			return fmt.Errorf("nothing was promoted: the mirror still reaches the source, although this command cannot: %v", err)
 		case isSourceDown(err):
 			silence = err
 		case errors.Is(err, mirror.ErrStopped):
-			c.shell.hint = "mirror switch copies those changes first, even a mistake; or " + hint
+			c.setHint("mirror switch copies those changes first, even a mistake; or " + hint)
 			return fmt.Errorf("nothing was promoted: %w", err)
 		case err != nil:
-			c.shell.hint = "check the addresses and logins, and see mirror status in both clusters; if the source's data is lost, " + hint
+			c.setHint("check the addresses and logins, and see mirror status in both clusters; if the source's data is lost, " + hint)
 			if unusable {
 				// Drop the source's error code, which would look as if it came from this cluster.
 				err = errors.New(err.Error())
@@ -132,13 +132,13 @@ func (c *call) promoteMirror(path string) (err error) {
 			return fmt.Errorf("nothing was promoted: %w", err)
 		}
 	}
-	m, err := promote(c.ctx, cl, c.shell.wholePath(path), gap, c.Has("force"), c.timeout)
+	m, err := promote(c.ctx, cl, c.endpoint().wholePath(path), gap, c.Has("force"), c.timeout)
 	switch e, _ := errors.AsType[*client.Error](err); {
 	case errors.Is(err, client.ErrNotReached):
-		c.shell.hint = "let mirror run finish; if the source is lost, add --force to accept a mix of older and newer nodes"
+		c.setHint("let mirror run finish; if the source is lost, add --force to accept a mix of older and newer nodes")
 		return errors.New(e.Detail)
 	case errors.Is(err, client.ErrMismatch):
-		c.shell.hint = "use --from with that address, without --rehearsal; if that cluster is lost, adding --force too gives up its writes"
+		c.setHint("use --from with that address, without --rehearsal; if that cluster is lost, adding --force too gives up its writes")
 		return errors.New(e.Detail)
 	case err != nil:
 		return err
@@ -146,7 +146,7 @@ func (c *call) promoteMirror(path string) (err error) {
 	sourceErr := silence
 	if withSource != nil && sourceErr == nil {
 		sourceErr = withSource.Supersede(c.ctx, c.Has("force"))
-		if after, known := c.mirrorRecord(cl, c.shell.wholePath(path)); known {
+		if after, known := c.mirrorRecord(cl, c.endpoint().wholePath(path)); known {
 			// Report the mirror's current problem, if any. Superseding the source may have resolved
 			// the earlier one, that both clusters accept writes.
 			m.Problem = after.Problem
@@ -179,12 +179,12 @@ func (c *call) promoteMirror(path string) (err error) {
 	if sourceErr != nil {
 		switch {
 		case errors.Is(sourceErr, mirror.ErrPromotedLater):
-			c.shell.hint = "see mirror status in both clusters; with --force, clients lose the writes that only the source holds"
+			c.setHint("see mirror status in both clusters; with --force, clients lose the writes that only the source holds")
 		case m.Failover:
-			c.shell.hint = "cut off the source's clients; a running mirror makes the source read-only once it responds, if its login has all permissions there; " +
-				"otherwise check the --from options, and repeat the command"
+			c.setHint("cut off the source's clients; a running mirror makes the source read-only once it responds, if its login has all permissions there; " +
+				"otherwise check the --from options, and repeat the command")
 		default:
-			c.shell.hint = "cut off the source's clients, check the --from options, and repeat the command once the source responds"
+			c.setHint("cut off the source's clients, check the --from options, and repeat the command once the source responds")
 		}
 		return fmt.Errorf("this cluster is promoted, but the source may still accept writes: %v", sourceErr)
 	}
@@ -217,15 +217,15 @@ func (c *call) promoteBySwitch(m *mirror.Mirror) error {
 	c.out.Note("the source responds, so this is a switch-over, which loses no write and skips no numbers")
 	m.Notify = func(e mirror.Event) { c.out.Note("%s: %s", e.Kind, e.Message) }
 	if err := c.switchMirror(m); err != nil {
-		c.shell.hint = cmp.Or(c.shell.hint, "see mirror status; if the source cannot take part, "+failOverHint)
+		c.setHint(cmp.Or(c.hint(), "see mirror status; if the source cannot take part, "+failOverHint))
 		return err
 	}
 	return c.mirrorStatus(m.Target.Path)
 }
 
 func (c *call) forgetMirror(path string) error {
-	path = c.shell.wholePath(path)
-	cl, _, err := c.scopedCluster()
+	path = c.endpoint().wholePath(path)
+	cl, err := c.cluster()
 	if err != nil {
 		return err
 	}
@@ -236,7 +236,7 @@ func (c *call) forgetMirror(path string) error {
 		return err
 	}
 	if record.Phase == wire.MirrorPromoted && record.Failover && !c.Has("force") {
-		c.shell.hint = "add --force once that source is read-only or gone for good"
+		c.setHint("add --force once that source is read-only or gone for good")
 		return errors.New("nothing was changed: without the record of the failover, no mirror would make the former source read-only")
 	}
 	err = plumbing.Mirror(ctx, cl, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})

@@ -1,11 +1,8 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"io"
-	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
@@ -101,7 +98,7 @@ func runMulti(c *call) error {
 	defer cancel()
 	results, err := cl.Multi(ctx, clientOps(operations)...)
 	refused, ok := errors.AsType[*client.Error](err)
-	if ok && refused.Op != c.verb.Name && refused.Index < len(operations) && !errors.Is(err, client.ErrSessionExpired) {
+	if ok && refused.Op != c.Name() && refused.Index < len(operations) && !errors.Is(err, client.ErrSessionExpired) {
 		return &operationError{refused, fmt.Sprintf("operation %d of the multi, %s", refused.Index+1, operations[refused.Index].Text)}
 	}
 	if err != nil {
@@ -164,36 +161,4 @@ func newOpRecords(operations []parse.Operation, results []client.Result) []opRec
 		records = append(records, o)
 	}
 	return records
-}
-
-// linesToEnd reads a transaction's operations from the following lines, up to the line "end",
-// skipping comments and blank lines. In the shell or a script, a missing "end" is an error; a
-// single command also accepts the end of input. All lines are read before any is parsed, so that
-// after a mistake the remaining lines do not run as commands.
-func (c *call) linesToEnd() (lines []string, err error) {
-	next := c.shell.nextLine
-	if c.shell.mode == oneShot {
-		input := parse.NewLines(c.shell.in)
-		next = func(context.Context, string) (string, error) { return input.Next() }
-		if render.IsTerminal(c.shell.in) {
-			c.out.Note("enter one operation per line, then \"end\" to run them")
-		}
-	}
-	for number := 1; ; number++ {
-		line, err := next(c.ctx, c.verb.Name+"> ")
-		line = strings.TrimSpace(line)
-		switch {
-		case errors.Is(err, io.EOF) && c.shell.mode != oneShot:
-			return nil, &parse.UsageError{Text: c.verb.Name + ": the line \"end\" is missing: nothing was done"}
-		case errors.Is(err, io.EOF), err == nil && line == "end":
-			return lines, nil
-		case err != nil:
-			return nil, err
-		case line != "" && line[0] != '#':
-			if err := parse.CheckUTF8(line); err != nil {
-				return nil, &parse.UsageError{Text: fmt.Sprintf("%s, line %d: %v", c.verb.Name, number, err)}
-			}
-			lines = append(lines, line)
-		}
-	}
 }

@@ -169,16 +169,16 @@ func (c *call) applyLimits(s *admin.NamespaceSpec) error {
 // clusterFor returns the cluster-wide client for a command about the named namespace. It fails if
 // the user has selected a different namespace.
 func (c *call) clusterFor(name string) (*client.Client, error) {
-	cl, scope, err := c.scopedCluster()
-	if err == nil && scope != "" && name != "" && name != string(scope) {
-		return nil, c.outside(c.Name() + " " + name)
+	cl, err := c.cluster()
+	if scope := c.endpoint().scope; err == nil && scope != "" && name != "" && name != string(scope) {
+		return nil, c.endpoint().outside(c.Name() + " " + name)
 	}
 	return cl, err
 }
 
 func (c *call) listNamespaces() error {
 	cl, err := c.clusterFor(c.Arg(0))
-	if name := cmp.Or(c.Arg(0), string(c.shell.scope)); err == nil && name != "" {
+	if name := cmp.Or(c.Arg(0), string(c.endpoint().scope)); err == nil && name != "" {
 		cl, err = cl.Namespace(c.ctx, name)
 	}
 	if err != nil {

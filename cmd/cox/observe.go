@@ -67,7 +67,7 @@ func (r *termRecord) PrintText(o *render.Output) {
 }
 
 func runObserve(c *call) error {
-	path, err := c.pathOf(c.Args[0], layout.ElectionsRoot)
+	path, err := c.PathOf(c.Args[0], layout.ElectionsRoot)
 	if err != nil {
 		return err
 	}
@@ -83,17 +83,21 @@ func runObserve(c *call) error {
 	if ok {
 		options = append(options, recipes.ObserveAfter(recipes.Term{At: z}))
 	}
-	if c.shell.stale && !ok {
-		term, printed, err := c.printStaleTerm(path)
-		if printed {
-			count--
-		}
+	if !ok {
+		err := c.ifStale(func(read *call) error {
+			term, printed, err := read.printStaleTerm(path)
+			if printed {
+				count--
+			}
+			options = append(options, recipes.ObserveAfter(term))
+			return err
+		})
 		if err != nil || count == 0 {
 			return err
 		}
-		options = append(options, recipes.ObserveAfter(term))
 	}
-	cl, err := c.renewingClient()
+	c.renewSession()
+	cl, err := c.client()
 	if err != nil {
 		return err
 	}
@@ -110,10 +114,7 @@ func runObserve(c *call) error {
 // printStaleTerm prints the election's current term using a stale read, which works without a
 // quorum. It is used for cox -r.
 func (c *call) printStaleTerm(path string) (term recipes.Term, printed bool, err error) {
-	read := *c
-	read.Values = map[string]string{}
-	read.SetStale()
-	cl, err := read.client()
+	cl, err := c.client()
 	if err == nil {
 		ctx, cancel := c.requestContext()
 		defer cancel()
@@ -123,7 +124,7 @@ func (c *call) printStaleTerm(path string) (term recipes.Term, printed bool, err
 	if printed {
 		err = c.print(newTermRecord(term))
 	}
-	return term, printed, read.finish(err)
+	return term, printed, err
 }
 
 func (c *call) printTerms(cl *client.Client, observation *recipes.Observation, count int) error {

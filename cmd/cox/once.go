@@ -53,7 +53,7 @@ Elsewhere:
 }
 
 func runOnce(c *call) error {
-	path, pathErr := c.pathOf(c.Args[0], onceRoot)
+	path, pathErr := c.PathOf(c.Args[0], onceRoot)
 	keep, ok, keepErr := c.Duration("keep")
 	if !ok {
 		keep = onceKeepDefault
@@ -94,7 +94,7 @@ func (c *call) runProgramOnce(waiting context.Context, cl *client.Client, progra
 		if !endWait() {
 			return nil, nil, context.Cause(waiting)
 		}
-		c.shell.printEvents()
+		c.watches().flush()
 		exit, err = c.session(cl).Hold(path, h).Run(c.ctx, program, holdVariables(h))
 		if exit.Interrupted && exit.Err == nil {
 			c.out.Note("%s may not have finished, so the run is not recorded", c.Program[0])

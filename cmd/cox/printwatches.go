@@ -9,7 +9,7 @@ import (
 func printwatchesVerb() *verb {
 	return &verb{
 		Syntax:  parse.Syntax{Name: "printwatches", Args: "[on|off]", ArgsMax: 1},
-		choices: []string{"on", "off"}, where: inSession, group: "Watches",
+		choices: []string{"on", "off"}, inSession: true, group: "Watches",
 		summary: "turn watch event output on or off",
 		details: `Events are discarded while output is off. One-shot watches still fire and are removed.
 
@@ -27,9 +27,9 @@ func (r *printwatchesRecord) PrintText(o *render.Output) {
 }
 
 func runPrintwatches(c *call) error {
-	silent := &c.shell.watches.silent
+	silent := &c.watches().silent
 	// Handle the pending events under the old setting before changing it.
-	c.shell.printEvents()
+	c.watches().flush()
 	if len(c.Args) > 0 {
 		on, err := usertext.Bool(c.Args[0])
 		if err != nil {

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"os"
 	"os/exec"
@@ -11,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -18,7 +20,7 @@ import (
 func cox(cluster *servertest.Cluster, input string, args ...string) (status int, stdout, stderr string) {
 	var out, errs strings.Builder
 	all := append([]string{"cox", "-s", strings.Join(cluster.Addrs(), ",")}, args...)
-	status = runCommandLine(all, strings.NewReader(input), &out, &errs)
+	status = runCommandLine(context.Background(), allVerbs(), all, strings.NewReader(input), &out, &errs)
 	return status, out.String(), errs.String()
 }
 
@@ -105,4 +107,38 @@ func alive(pid int) bool {
 		return syscall.Kill(pid, 0) == nil
 	}
 	return !strings.Contains(string(stat), ") Z ")
+}
+
+// coxWith runs a script in this process, in which the command "test" calls run.
+func coxWith(ctx context.Context, cluster *servertest.Cluster, run func(*call) error, script string, options ...string) (status int, stdout, stderr string) {
+	var out, errs strings.Builder
+	verbs := append(allVerbs(), &verb{Syntax: parse.Syntax{Name: "test"}, timeoutPerRequest: true, run: run})
+	args := append([]string{"cox", "-s", strings.Join(cluster.Addrs(), ",")}, options...)
+	status = runCommandLine(ctx, verbs, args, strings.NewReader(script), &out, &errs)
+	return status, out.String(), errs.String()
+}
+
+// described returns what cox prints for a command that fails with err.
+func described(cluster *servertest.Cluster, err error) string {
+	_, _, stderr := coxWith(context.Background(), cluster, func(*call) error { return err }, "", "test")
+	return stderr
+}
+
+// withCall calls run as a single command, which must succeed.
+func withCall(t *testing.T, cluster *servertest.Cluster, run func(*call) error, options ...string) {
+	t.Helper()
+	if status, _, stderr := coxWith(t.Context(), cluster, run, "", append(options, "test")...); status != exitDone {
+		t.Errorf("exit status %d, %s", status, stderr)
+	}
+}
+
+// runnableVerbs returns the commands and subcommands, without those that only group others.
+func runnableVerbs() (all []*verb) {
+	for _, v := range allVerbs() {
+		if v.run != nil {
+			all = append(all, v)
+		}
+		all = append(all, v.subcommands...)
+	}
+	return all
 }

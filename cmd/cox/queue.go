@@ -224,12 +224,16 @@ func (c *call) putItem(path string) error {
 	} else if hasKeep {
 		return c.Misuse("--keep needs --key")
 	}
+	cl, err := c.client()
+	if err != nil {
+		return err
+	}
 	return c.withQueue(path, func(q *recipes.Queue, ctx context.Context) error {
 		ops, err := q.PutAfterOps("", delay, data, options...)
 		if err != nil {
 			return err
 		}
-		results, err := c.shell.client.Multi(ctx, ops...)
+		results, err := cl.Multi(ctx, ops...)
 		if err != nil {
 			return err
 		}

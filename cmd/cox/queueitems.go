@@ -144,12 +144,16 @@ func preview(data []byte) string {
 
 // readItems returns the records of items, and nil for those that have left the queue meanwhile.
 func (c *call) readItems(queue string, items []recipes.ItemInfo) ([]*listedItemRecord, error) {
+	cl, err := c.client()
+	if err != nil {
+		return nil, err
+	}
 	records := make([]*listedItemRecord, len(items))
 	return records, c.withQueue(queue, func(q *recipes.Queue, ctx context.Context) error {
 		var reads errgroup.Group
 		for i, item := range items {
 			reads.Go(func() error {
-				node, err := c.shell.client.Get(ctx, item.Path)
+				node, err := cl.Get(ctx, item.Path)
 				if errors.Is(err, client.ErrNoNode) {
 					return nil
 				}

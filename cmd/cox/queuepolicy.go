@@ -45,7 +45,7 @@ func (c *call) failurePolicy(path string) (p failurePolicy, _ error) {
 
 // otherQueue returns the path of the queue that option names, which must differ from path.
 func (c *call) otherQueue(option parse.Option, path string) (string, error) {
-	other, err := c.pathOf(c.Values[option.Long], layout.QueuesRoot)
+	other, err := c.PathOf(c.Values[option.Long], layout.QueuesRoot)
 	if err == nil && other == path {
 		err = c.Misuse("--%s: want a queue other than %s", option.Long, path)
 	}

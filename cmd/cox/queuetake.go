@@ -42,7 +42,7 @@ func (c *call) takeItem(path string) error {
 		return err
 	}
 	defer cancel()
-	c.shell.asks = c.Has(tryOption.Long)
+	c.setAsks(c.Has(tryOption.Long))
 	cl, program, err := c.holder(ctx)
 	if err != nil {
 		return err
@@ -64,11 +64,11 @@ func (c *call) takeItem(path string) error {
 			return err
 		}
 		if policy.MaxAttempts == 0 || item.Attempt() <= int64(policy.MaxAttempts) {
-			c.shell.asks = false
+			c.setAsks(false)
 			return c.processItem(cl, item, program, policy)
 		}
 		if err := c.endItem(item, func(ctx context.Context) error { return c.putBack(ctx, item, nil, policy) }); err != nil {
-			c.shell.asks = false
+			c.setAsks(false)
 			return err
 		}
 	}
@@ -82,7 +82,7 @@ func (c *call) processItem(cl *client.Client, item *recipes.Delivery, program *r
 		cause = err
 	} else {
 		program.Stdin = bytes.NewReader(item.Data())
-		c.shell.printEvents()
+		c.watches().flush()
 		exit, err = c.session(cl).Hold(item.ItemPath(), item.Hold).Run(c.ctx, program, jobVariables(item))
 		cause = cmp.Or(err, c.programError(exit))
 		if err == nil {
@@ -111,8 +111,7 @@ func (c *call) processItem(cl *client.Client, item *recipes.Delivery, program *r
 		return c.putBack(ctx, item, cause, policy)
 	})
 	if endErr != nil {
-		// Exit with the status of endErr instead of the program's.
-		c.shell.programRan = false
+		c.setStatus(exitFailed) // instead of the program's
 		return endErr
 	}
 	return err

@@ -27,7 +27,7 @@ func (c *call) work(path string) error {
 		return c.Misuse("queue work needs a program after --")
 	}
 	policy.Concurrency, policy.StopTimeout = concurrency, stopTimeout
-	c.shell.renew = c.shell.mode == oneShot
+	c.renewSession()
 	cl, program, err := c.holder(c.ctx)
 	if err != nil {
 		return err

@@ -5,7 +5,7 @@ import "github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 func quitVerb() *verb {
 	return &verb{
 		Syntax:  parse.Syntax{Name: "quit"},
-		aliases: []string{"exit"}, where: inSession, group: "Session",
+		aliases: []string{"exit"}, inSession: true, group: "Session",
 		offline: true,
 		summary: "close the session and exit (Ctrl-D)",
 		details: `  quit`,

@@ -7,8 +7,8 @@ import (
 
 func redoVerb() *verb {
 	return &verb{
-		Syntax: parse.Syntax{Name: "redo", Args: "NUMBER", ArgsMin: 1, ArgsMax: 1},
-		where:  atPrompt, timeoutPerRequest: true, group: "Session",
+		Syntax:   parse.Syntax{Name: "redo", Args: "NUMBER", ArgsMin: 1, ArgsMax: 1},
+		atPrompt: true, timeoutPerRequest: true, group: "Session",
 		summary: "rerun a command from the history",
 		details: `  redo 3`,
 		run:     runRedo,

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
@@ -21,7 +20,7 @@ func removewatchesVerb() *verb {
 				parse.Flag("l", "local", "accepted for zkCli compatibility; watches can always be removed while disconnected"),
 			},
 		},
-		where: inSession, group: "Watches",
+		inSession: true, group: "Watches",
 		summary: "remove this shell's watches on a path",
 		details: `Events already received are still printed. -c, -d, -p and -r can be combined.
 
@@ -50,17 +49,7 @@ func runRemovewatches(c *call) error {
 	if len(kinds) > 0 && c.Has("any") {
 		return c.Misuse("-a already includes -c, -d, -p and -r")
 	}
-	r := &removedWatchesRecord{Path: c.Args[0]}
-	c.shell.printEvents()
-	list := &c.shell.watches.list
-	*list = slices.DeleteFunc(*list, func(w watch) bool {
-		if w.path != r.Path || len(kinds) > 0 && !slices.Contains(kinds, w.kind) {
-			return false
-		}
-		w.Close()
-		r.Removed++
-		return true
-	})
+	r := &removedWatchesRecord{Path: c.Args[0], Removed: c.watches().remove(c.Args[0], kinds...)}
 	if r.Removed == 0 {
 		return fmt.Errorf("no watcher: this shell has no such watch on %s", r.Path)
 	}

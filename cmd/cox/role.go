@@ -107,7 +107,7 @@ func (c *call) rolesFor(name string) (admin.Roles, error) {
 		return admin.Roles{}, err
 	}
 	if _, exists := a.grants[name]; exists && !a.hasRole(name) {
-		return a.roles, c.outside("role " + name)
+		return a.roles, c.endpoint().outside("role " + name)
 	}
 	return a.roles, nil
 }
@@ -138,7 +138,7 @@ func (c *call) setRole() error {
 	for i, g := range grants {
 		// Leave relative patterns unchanged, so that Put rejects them.
 		if strings.HasPrefix(g.Pattern, "/") {
-			resolved[i].Pattern = c.shell.wholePath(g.Pattern)
+			resolved[i].Pattern = c.endpoint().wholePath(g.Pattern)
 		}
 	}
 	if err := roles.Put(c.ctx, name, resolved...); err != nil {
@@ -192,7 +192,7 @@ func (c *call) listRoles() error {
 			continue
 		}
 		for i, g := range role.Grants {
-			role.Grants[i].Pattern = relativePattern(g.Pattern, c.shell.root)
+			role.Grants[i].Pattern = relativePattern(g.Pattern, c.endpoint().root)
 		}
 		r.Roles = append(r.Roles, newRoleRecord(role.Name, role.Grants))
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,8 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/test/support/decoy"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
@@ -64,7 +63,7 @@ var walk = []walkStep{
 	{"semaphore --permits 1 y -- true", "", onPath}, {"group join y m -- true", "", onPath},
 	{"queue put y job", "/queues/y", onPath}, {"queue length y", "1", onPath}, {"queue take --try y", "job", onPath},
 	{"queue put w job\nqueue items w", `"job"`, onPath}, {"queue move w --all --to v", "/queues/v", onPath},
-	{"queue list", "x", read}, {"config list", "x", read}, {"queue put z job\ncreate /queues/z/items/500-0000000000\nqueue cancel z 500-0000000000", "", onPath},
+	{"queue items x", "inside", read}, {"queue list", "x", read}, {"config list", "x", read}, {"queue put z job\ncreate /queues/z/items/500-0000000000\nqueue cancel z 500-0000000000", "", onPath},
 	{"queue put u payload\nqueue work u -- cat", "payload", onPath | follows},
 	{"queue failed y", "", onPath}, {"queue requeue y --all", "", onPath}, {"queue pause y", "", onPath}, {"queue resume y", "", onPath},
 	{"queue schedule y s @daily", "@daily", onPath}, {"queue schedules y", "@daily", onPath}, {"queue unschedule y s", "", onPath},
@@ -94,16 +93,16 @@ var walk = []walkStep{
 // commands need a second cluster, and are tested with namespaces in mirroraccess.txtar.
 var notInWalk = []string{
 	"help", "version", "completion", "history", "redo", "quit", "printwatches",
-	"session create", "session keep", "session end", "login", "user rotate", "sync", "status",
+	"session", "session create", "session keep", "session end", "login", "user rotate", "sync", "status",
 	"mirror run", "mirror switch", "mirror reset", "mirror promote", "mirror forget",
 }
 
 func TestNamespaceWalkCoversEveryCommand(t *testing.T) {
-	for _, v := range withSubcommands(allVerbs()) {
+	for _, v := range runnableVerbs() {
 		walked := slices.ContainsFunc(walk, func(s walkStep) bool {
 			return strings.Contains(strings.ReplaceAll("\n"+s.script+"\n", "\n", " \n"), "\n"+v.Name+" ")
 		})
-		if !walked && v.subcommands == nil && !slices.Contains(notInWalk, v.Name) {
+		if !walked && !slices.Contains(notInWalk, v.Name) {
 			t.Errorf("the namespace walk has no step for cox %s", v.Name)
 		}
 	}
@@ -141,19 +140,23 @@ func (step walkStep) run(t *testing.T, c *decoy.Cluster, token string, options .
 	if step.traits&follows != 0 {
 		out.until = step.want
 	}
-	s := &shell{mode: script, verbs: allVerbs(), in: strings.NewReader(""), out: render.New(out, out), interrupt: ctx}
-	err := s.reconfigure(parse.Bare(append(options, "-s", c.Addrs()[0], "--token-file", tokenFile, "--timeout", "30s")...))
 	variables := strings.NewReplacer("$EXPORT", export, "$SERVERS", c.Addrs()[0], "$INSIDE", c.InsideSession.String(), "$OUTSIDE", c.OutsideSession.String())
-	for line := range strings.Lines(variables.Replace(step.script)) {
-		if err == nil {
-			err = s.execute(ctx, parse.Bare(strings.Fields(line)...))
+	script := variables.Replace(step.script)
+	args := slices.Concat([]string{"cox", "-s", c.Addrs()[0], "--token-file", tokenFile, "--timeout", "30s"}, options)
+	status := exitDone
+	if step.traits&follows == 0 {
+		status = runCommandLine(ctx, allVerbs(), args, strings.NewReader(script), out, out)
+	} else { // an interrupted script fails, so use single commands
+		for line := range strings.Lines(script) {
+			if status == exitDone {
+				status = runCommandLine(ctx, allVerbs(), slices.Concat(args, strings.Fields(line)), strings.NewReader(""), out, out)
+			}
 		}
 	}
-	if err != nil {
-		s.failed(err, 0)
+	if status != exitDone {
+		return out.text.String(), fmt.Errorf("exit status %d", status)
 	}
-	s.finish(exitDone)
-	return out.text.String(), err
+	return out.text.String(), nil
 }
 
 func TestEveryCommandHonoursOrRejectsNamespace(t *testing.T) {

@@ -43,7 +43,7 @@ unique COXSWAIN_FENCE, but several are valid at once.
 }
 
 func runSemaphore(c *call) error {
-	path, err := c.pathOf(c.Args[0], layout.SemaphoresRoot)
+	path, err := c.PathOf(c.Args[0], layout.SemaphoresRoot)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func runSemaphore(c *call) error {
 	switch {
 	case err != nil:
 		return err
-	case set > 0 && (c.Program != nil || slices.ContainsFunc(c.verb.Options, func(o parse.Option) bool { return o.Long != "set" && c.Has(o.Long) })):
+	case set > 0 && (c.Program != nil || slices.ContainsFunc(semaphoreVerb().Options, func(o parse.Option) bool { return o.Long != "set" && c.Has(o.Long) })):
 		return c.Misuse("--set cannot be used with a program or other options")
 	case set > 0:
 		return c.setPermits(path, set)

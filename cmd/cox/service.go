@@ -14,6 +14,11 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
+const (
+	serviceTTLDefault = 30 * time.Second // how long a passed check keeps an instance healthy
+	checksPerTTL      = 3
+)
+
 func serviceVerb() *verb {
 	return &verb{
 		Syntax:            parse.Syntax{Name: "service"},
@@ -184,7 +189,8 @@ func (c *call) listServices() error {
 
 // watchInstances prints a service's current instances, and then every change until Ctrl-C.
 func (c *call) watchInstances() error {
-	cl, err := c.renewingClient()
+	c.renewSession()
+	cl, err := c.client()
 	if err != nil {
 		return err
 	}
@@ -242,9 +248,7 @@ func (c *call) registerService() error {
 	case !c.Has("check"):
 		return c.Misuse("--ttl needs a --check")
 	}
-	// For a single command, replace the session if it expires. The instance then registers again in
-	// the new one.
-	c.shell.renew = c.shell.mode == oneShot
+	c.renewSession()
 	cl, program, err := c.holder(c.ctx)
 	if err != nil {
 		return err

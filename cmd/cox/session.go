@@ -1,8 +1,6 @@
 package main
 
 import (
-	"os"
-	"strconv"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -114,15 +112,4 @@ func (c *call) sessionInfo(cl *client.Client) *sessionRecord {
 		ID: info.ID.String(), TimeoutMS: info.Timeout.Milliseconds(), Server: c.shell.server(), ServerID: info.Server, State: state.String(),
 		ValidForMS: info.ValidFor().Milliseconds(), Name: c.shell.config().Name, Zxid: cl.LastZxid().String(),
 	}
-}
-
-// sessionName returns the default session name, cox@HOST/PID, which identifies the process in
-// listings.
-func sessionName() string {
-	const hostMax = 64 // bytes; the servers accept 128 for the whole name
-	name := "cox"
-	if host, err := os.Hostname(); err == nil && len(host) <= hostMax {
-		name += "@" + host
-	}
-	return name + "/" + strconv.Itoa(os.Getpid())
 }

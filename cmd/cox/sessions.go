@@ -10,17 +10,11 @@ import (
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
 )
 
-// usersOption adds a user column. It is off by default unless stdout is a terminal, because scripts
-// depend on the existing columns.
-var usersOption = parse.Flag("", "users", "add a user column (default on a terminal)")
-
-func (c *call) showsUsers() bool { return c.out.Terminal || c.Has(usersOption.Long) }
-
 func sessionsVerb() *verb {
 	return &verb{
 		Syntax: parse.Syntax{
 			Name: "sessions",
-			Options: append(slices.Clip(parse.Freshness), usersOption,
+			Options: append(slices.Clip(parse.Freshness), parse.Users,
 				parse.Flag("", "watches", "show watches (default on a terminal), and sort by their memory")),
 		},
 		group:   "Session",
@@ -48,7 +42,7 @@ func runSessions(c *call) error {
 		return err
 	}
 	var user string
-	if c.shell.scope != "" {
+	if c.endpoint().scope != "" {
 		who, err := cl.WhoAmI(c.ctx)
 		if err != nil {
 			return err
@@ -68,7 +62,7 @@ func runSessions(c *call) error {
 			_ = p.print(clients)
 			return err
 		}
-		if e.ID == p.own || c.shell.scope.Lists(e, user) {
+		if e.ID == p.own || c.endpoint().scope.Lists(e, user) {
 			clients = append(clients, usage.of(e))
 		}
 		if len(clients) == pageLength && !sorts {
@@ -79,7 +73,7 @@ func runSessions(c *call) error {
 		}
 	}
 	for _, l := range usage.sessionless {
-		if c.shell.scope.Lists(l.SessionEntry, user) {
+		if c.endpoint().scope.Lists(l.SessionEntry, user) {
 			clients = append(clients, l)
 		}
 	}
@@ -102,7 +96,7 @@ func (p *sessionPrinter) print(clients []listedClient) error {
 		return nil
 	}
 	if !p.begun {
-		p.shell.printEvents()
+		p.call.watches().flush()
 	}
 	switch {
 	case p.out.JSON:
@@ -115,7 +109,7 @@ func (p *sessionPrinter) print(clients []listedClient) error {
 				return err
 			}
 		}
-	case p.showsUsers() || p.watches:
+	case p.out.Terminal || p.Has(parse.Users.Long) || p.watches:
 		p.printTable(clients)
 	default:
 		p.printFixedColumns(clients)

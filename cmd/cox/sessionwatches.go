@@ -30,7 +30,7 @@ type watchUsage struct {
 func (c *call) readWatchUsage() *watchUsage {
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	servers, err := client.Watchers(ctx, c.shell.config())
+	servers, err := client.Watchers(ctx, c.endpoint().config())
 	if err != nil {
 		c.out.Note("cannot count watches: %v", err)
 	}

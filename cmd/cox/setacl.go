@@ -102,13 +102,17 @@ func (c *call) printNewACL(path string, list access.List, stat client.Stat, node
 // noteUnknown warns about users in list that do not exist, which may be typos. The check works only
 // for administrators.
 func (c *call) noteUnknown(list access.List) {
+	cluster, err := c.cluster()
+	if err != nil {
+		return
+	}
 	ctx, cancel := c.requestContext()
 	defer cancel()
 	for _, e := range list {
-		if e.ID.Scheme != access.User || e.ID.Name == c.shell.login.user {
+		if e.ID.Scheme != access.User || e.ID.Name == c.endpoint().login.user {
 			continue
 		}
-		if _, err := admin.UsersOf(c.shell.cluster).Get(ctx, e.ID.Name); errors.Is(err, client.ErrNoNode) {
+		if _, err := admin.UsersOf(cluster).Get(ctx, e.ID.Name); errors.Is(err, client.ErrNoNode) {
 			c.out.Note("there is no user %s; the ACL will apply to any future user with that name", e.ID.Name)
 		}
 	}
@@ -119,7 +123,7 @@ func (c *call) noteUnknown(list access.List) {
 func (c *call) setACLs(root string, list access.List) error {
 	var paths []string
 	_, err := c.subtree(root, func(e client.Entry) error {
-		if root != "/" || !c.shell.reserved(e.Path) {
+		if root != "/" || !c.endpoint().reserved(e.Path) {
 			paths = append(paths, e.Path)
 		}
 		return nil
@@ -129,7 +133,7 @@ func (c *call) setACLs(root string, list access.List) error {
 	}
 	slices.Reverse(paths)
 	done, stat := 0, client.Stat{}
-	opsMax := importOpsMax
+	opsMax := opsPerBatch
 	if len(paths) > opsMax {
 		opsMax = c.batchOps()
 	}

@@ -64,8 +64,8 @@ func (c *call) changeQuota(limit func(c *call, option string) (int64, error)) er
 		}
 	}
 	if len(limits) == 0 {
-		if c.verb.Name != "delquota" {
-			return c.Misuse("%s needs a limit: -n, -b, -N or -B", c.verb.Name)
+		if c.Name() != "delquota" {
+			return c.Misuse("%s needs a limit: -n, -b, -N or -B", c.Name())
 		}
 		limits = map[string]int64{"soft-nodes": 0, "soft-bytes": 0, "hard-nodes": 0, "hard-bytes": 0}
 	}
@@ -73,7 +73,11 @@ func (c *call) changeQuota(limit func(c *call, option string) (int64, error)) er
 	if err != nil {
 		return err
 	}
-	err = admin.ChangeQuota(c.ctx, c.shell.cluster, c.shell.wholePath(c.Args[0]), func(q *access.Quota) {
+	cluster, err := c.cluster()
+	if err != nil {
+		return err
+	}
+	err = admin.ChangeQuota(c.ctx, cluster, c.endpoint().wholePath(c.Args[0]), func(q *access.Quota) {
 		for option, value := range quotaOptions(q) {
 			if n, ok := limits[option]; ok {
 				*value = n

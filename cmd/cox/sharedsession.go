@@ -180,7 +180,7 @@ func (s *shell) leaveSession() error {
 		s.client.Detach()
 	}
 	s.client = nil
-	s.watches.list = nil
+	s.watches.reset(nil)
 	// Ignore an expired session here, because the next command reports it.
 	if err != nil && !errors.Is(err, client.ErrSessionExpired) {
 		return fmt.Errorf("the session in %s could not be renewed, and pending changes may still apply: %w", s.shared.path, err)

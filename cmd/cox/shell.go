@@ -3,11 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"io"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -15,7 +13,6 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
-	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -31,19 +28,13 @@ const (
 // shell holds the state that all commands in one cox process share. One goroutine uses it at a
 // time; see doc.go.
 type shell struct {
+	endpoint // the connect and login commands change it
+
 	// How cox was started.
 	mode         mode
-	servers      []string        // the connect command may change servers and root
-	namespace    namespace.Scope // from --namespace; it determines root
-	scope        namespace.Scope // the namespace at root; valid once the command has a client
-	root         string          // chroot that all paths are relative to; empty if none
-	tls          *tls.Config     // nil for plaintext
-	caFile       string
 	tlsVariables []string // environment variables for programs that cox runs
-	login        login    // the login command may change it
 	timeout      time.Duration
 	timeoutText  string          // the timeout as the user wrote it; empty for the default
-	patient      bool            // --waitforconnection: wait up to timeout for a server
 	stale        bool            // reads are at level stale unless the command says otherwise
 	interrupt    context.Context // canceled by signals; nil in the interactive shell
 	verbs        []*verb
@@ -54,11 +45,9 @@ type shell struct {
 	client         *client.Client // chrooted; nil before first use and after close
 	cluster        *client.Client // without the chroot, for users, roles and quotas
 	closed         bool           // the close command ran, so only connect opens another session
-	renew          bool           // replace the session if it expires; see [call.renewingClient]
+	renew          bool           // replace the session if it expires; see [call.renewSession]
 	shared         *sharedSession // from --session-file; nil if the session ends when cox exits
-	sessionName    string         // name for the next session; empty for the default
 	sessionTimeout time.Duration  // timeout for the next session; 0 for the client's default
-	address        atomic.Value   // string: the server that was dialed last
 	// leases are the locks and similar holds that were acquired with --lease or resumed later.
 	leases []*recipes.Hold
 	// unanswered is set if the servers just failed to respond. It shortens the close timeout.
@@ -104,7 +93,7 @@ func (s *shell) execute(ctx context.Context, words []parse.Word) error {
 	}
 	s.commandOut, s.asks = c.out, v.asks
 	if s.client == nil && v.group != helpGroup {
-		if err := s.askPassword(); err != nil { // prompt before the command's timeout starts
+		if err := s.askPassword(s.askSecret); err != nil { // prompt before the command's timeout starts
 			return err
 		}
 	}
@@ -117,7 +106,7 @@ func (s *shell) failed(err error, line int) int {
 	if errors.Is(err, syscall.EPIPE) {
 		return exitFailed // stdout was closed, as in "cox ls / | head -1"
 	}
-	s.printEvents()
+	s.watches.flush()
 	f := s.describe(err)
 	if s.bareTimeout != "" && f.TimedOut {
 		f.Hint = "--timeout " + s.bareTimeout + " is in milliseconds: " + s.bareTimeout + "s is in seconds"
@@ -142,7 +131,7 @@ func (s *shell) errorStatus() int {
 
 // finish closes the session at the end of a run and returns the exit status.
 func (s *shell) finish(status int) int {
-	s.printEvents()
+	s.watches.flush()
 	if err := s.leaveSession(); err != nil {
 		s.out.Note("%v", err)
 		// A failure to close the session makes cox exit with an error, with two exceptions. The

@@ -47,11 +47,11 @@ func runStat(c *call) error {
 	case err != nil:
 		return err
 	case !there:
-		c.keepWatch(w, dataWatch) // keep the watch, which fires when the node is created
+		c.watches().keep(w, dataWatch, c.Args[0], c.out) // keep the watch, which fires when the node is created
 		return absent(c.Args[0])
 	}
 	err = c.print(&foundRecord{c.Args[0], render.NewStatJSON(stat), stat})
-	c.keepWatch(w, dataWatch)
+	c.watches().keep(w, dataWatch, c.Args[0], c.out)
 	return err
 }
 

@@ -36,11 +36,11 @@ cox status exits with status 1 if there are problems.
 const statusRetry = 200 * time.Millisecond
 
 func runStatus(c *call) error {
-	cluster, err := client.Health(c.ctx, c.shell.config())
-	for c.shell.patient && onlyRefused(err) && c.ctx.Err() == nil {
+	cluster, err := client.Health(c.ctx, c.endpoint().config())
+	for c.endpoint().patient && onlyRefused(err) && c.ctx.Err() == nil {
 		select {
 		case <-time.After(statusRetry):
-			cluster, err = client.Health(c.ctx, c.shell.config())
+			cluster, err = client.Health(c.ctx, c.endpoint().config())
 		case <-c.ctx.Done():
 		}
 	}
@@ -51,7 +51,7 @@ func runStatus(c *call) error {
 		return &openError{cause: err, reached: !onlyRefused(err), ended: context.Cause(c.ctx)}
 	}
 	if len(cluster.Problems) > 0 {
-		c.shell.status = exitFailed
+		c.setStatus(exitFailed)
 	}
 	return c.print(&clusterAnswer{cluster, c.Has("timing")})
 }
@@ -154,13 +154,4 @@ func serverState(s *health.Server) string {
 		return "not ready"
 	}
 	return "ready"
-}
-
-// binaryBytes formats a size in B, KiB, MiB or GiB, using the largest unit that yields at least 10.
-func binaryBytes(n uint64) string {
-	unit := 0
-	for ; n >= 10<<10 && unit < 3; unit++ {
-		n >>= 10
-	}
-	return fmt.Sprintf("%d %s", n, [...]string{"B", "KiB", "MiB", "GiB"}[unit])
 }

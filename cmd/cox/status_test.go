@@ -60,7 +60,7 @@ func TestMemberDiagnosesASessionLimit(t *testing.T) {
 	defer cancel()
 	member = reach.WithTrace(member, reach.Trace{Failed: func(error) { cancel() }})
 	_, err = client.Dial(member, client.Config{Servers: cluster.Addrs(), Token: token})
-	if f := new(shell).describeOpenError(&openError{cause: err, reached: true}); !strings.Contains(f.Hint, "sessions --level stale") {
+	if f := described(cluster, &openError{cause: err, reached: true}); !strings.Contains(f, "sessions --level stale") {
 		t.Errorf("the rejection is described as %+v", f)
 	}
 	if status, out := start(t, cluster, "--token-file", tokenFile, "-n", "pay", "sessions", "--level", "stale").ended(); status != 0 || !strings.Contains(out, "leaker") {

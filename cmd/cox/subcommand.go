@@ -8,7 +8,15 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 )
 
-// link fills in the fields of v and its subcommands that follow from their place in the table.
+// link fills in the fields of verbs and their subcommands that follow from their place in the table,
+// and returns verbs.
+func link(verbs []*verb) []*verb {
+	for _, v := range verbs {
+		v.link()
+	}
+	return verbs
+}
+
 func (v *verb) link() {
 	v.Global = globalOptions
 	switch {

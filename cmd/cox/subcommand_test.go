@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -38,7 +39,7 @@ func TestSubcommandOptions(t *testing.T) {
 				option, name := strings.Fields("--"+o.Long+" "+o.Value), strings.Fields(sub.Name)[1:]
 				for _, words := range [][]string{slices.Concat(option, name), slices.Concat(name, option)} {
 					var out strings.Builder
-					status := runCommandLine(slices.Concat([]string{"cox", "-s", servers, v.Name}, words), nil, &out, &out)
+					status := runCommandLine(context.Background(), allVerbs(), slices.Concat([]string{"cox", "-s", servers, v.Name}, words), nil, &out, &out)
 					if status != exitUsage || !strings.Contains(out.String(), "--"+o.Long+" applies only to "+v.Name) {
 						t.Errorf("%s %s: exit status %d, %s", v.Name, words, status, &out)
 					}

@@ -12,22 +12,22 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 )
 
+// pageLength is the number of children that a walk reads at a time. Even with long names, a
+// page is far below the response size limit.
+const pageLength = 1000
+
 var skipUnreadableOption = parse.Flag("", "skip-unreadable", "omit the nodes that you may not read, instead of reporting them")
 
 // subtree is [call.listSubtree] with a warning on stderr if unreadable nodes were skipped. Without
-// --skip-unreadable, the command then finishes its output but exits with [exitNoAnswer]. In a
-// script, which has no status per command, it finishes and then fails.
+// --skip-unreadable, it also marks the command's result as incomplete.
 func (c *call) subtree(root string, visit func(client.Entry) error, with ...client.ReadOption) (client.Zxid, error) {
 	z, complete, err := c.checkedSubtree(root, visit, with...)
 	switch {
 	case err != nil || complete:
 	case c.Has(skipUnreadableOption.Long):
 		c.out.Note("skipped unreadable nodes below %s; tree shows them", parse.Quote(root))
-	case c.shell.mode == script:
-		c.incomplete = unreadableBelow(root)
 	default:
-		c.out.Note("the result is incomplete: %v", unreadableBelow(root))
-		c.shell.status = exitNoAnswer
+		c.markIncomplete(unreadableBelow(root))
 	}
 	return z, err
 }
@@ -52,7 +52,7 @@ func (c *call) checkedSubtree(root string, visit func(client.Entry) error, with 
 	incomplete := slices.ContainsFunc(gaps.parents, func(parent counted) bool {
 		return parent.path != "/" || c.findUnreadable(parent, &gaps) != nil
 	})
-	maps.DeleteFunc(gaps.found, func(path string, _ bool) bool { return c.shell.reserved(path) })
+	maps.DeleteFunc(gaps.found, func(path string, _ bool) bool { return c.endpoint().reserved(path) })
 	return z, !incomplete && len(gaps.found) == 0, nil
 }
 
@@ -82,7 +82,7 @@ func (c *call) listSubtree(root string, visit func(client.Entry) error, with ...
 		if after == "" {
 			// Print pending watch events before the first page only. Later pages come from the same
 			// snapshot, so events that arrive after this need not precede them.
-			c.shell.printEvents()
+			c.watches().flush()
 		}
 		for _, entry := range page.Entries {
 			if err := visit(entry); err != nil {
@@ -143,7 +143,7 @@ func (c *call) readableSubtree(root string, visit func(client.Entry) error, with
 	var gaps gapFinder
 	_, err = c.listSubtree(root, func(e client.Entry) error {
 		gaps.visit(&e)
-		if root == "/" && c.shell.reserved(e.Path) {
+		if root == "/" && c.endpoint().reserved(e.Path) {
 			return nil
 		}
 		return visit(e)
@@ -158,7 +158,7 @@ func (c *call) readableSubtree(root string, visit func(client.Entry) error, with
 		}
 	}
 	unreadable = slices.SortedFunc(maps.Keys(gaps.found), nodepath.Compare)
-	return slices.DeleteFunc(unreadable, func(path string) bool { return root == "/" && c.shell.reserved(path) }), nil
+	return slices.DeleteFunc(unreadable, func(path string) bool { return root == "/" && c.endpoint().reserved(path) }), nil
 }
 
 // findUnreadable adds parent's unreadable children to gaps. It finds them by listing the children,
@@ -251,3 +251,6 @@ func (g *gapFinder) leave(path string) {
 		g.above = g.above[:n-1]
 	}
 }
+
+// errStopped is returned by a visit function to end a subtree walk early.
+var errStopped = errors.New("stopped")

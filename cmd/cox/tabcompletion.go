@@ -247,3 +247,8 @@ func (s *shell) childrenFrom(ctx context.Context, parent, prefix string) []clien
 	}
 	return children
 }
+
+// completeLine is tab completion as in an interactive shell whose session is that of cl.
+func completeLine(verbs []*verb, cl *client.Client, line string, pos int) (head string, candidates []string, tail string) {
+	return (&shell{mode: interactive, verbs: verbs, client: cl}).complete(line, pos)
+}

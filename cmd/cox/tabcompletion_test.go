@@ -20,7 +20,6 @@ func testComplete(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s := &shell{mode: interactive, verbs: allVerbs(), client: c}
 	tests := []struct {
 		line string
 		head string
@@ -41,7 +40,7 @@ func testComplete(t *testing.T) {
 		{"mv /app/c", "mv ", []string{"/app/cache ", "/app/config/"}},
 		{"mv /app/cache /appl", "mv /app/cache ", []string{"/apple "}},
 		{"watch -r /app/ca", "watch -r ", []string{"/app/cache "}},
-		{"kill-session ", "kill-session ", []string{s.client.Session().ID.String() + " "}},
+		{"kill-session ", "kill-session ", []string{c.Session().ID.String() + " "}},
 		{"barrier ", "barrier ", []string{"raise ", "wait ", "lift "}},
 		{"config set /app/c", "config set ", []string{"/app/cache ", "/app/config/"}},
 		{"queue length q -", "queue length q ", []string{"--json ", "--timeout "}},
@@ -65,7 +64,7 @@ func testComplete(t *testing.T) {
 		{"get -- /appl", "get -- ", []string{"/apple "}},
 	}
 	for _, tt := range tests {
-		head, got, tail := s.complete(tt.line+" rest", len([]rune(tt.line)))
+		head, got, tail := completeLine(allVerbs(), c, tt.line+" rest", len([]rune(tt.line)))
 		if head != tt.head || !slices.Equal(got, tt.want) || tail != " rest" {
 			t.Errorf("%q: %q, %q, %q; want %q, %q", tt.line, head, got, tail, tt.head, tt.want)
 		}
@@ -73,23 +72,4 @@ func testComplete(t *testing.T) {
 			t.Errorf("%q: %q is not printable", tt.line, got)
 		}
 	}
-}
-
-// At any position of any line, Tab completes or does nothing, and changes only the word at the cursor.
-func FuzzComplete(f *testing.F) {
-	for _, s := range []string{"lock /x -- ", "lock /x -- sh -", "get - ", "get --- /a", "get -=x ", "set /a -- -", "find -type ", "get --level=session ", "help ",
-		"multi create ", "config set ", "é\u00a0get /", "\"", "ls -sw ", "kill-session "} {
-		f.Add(s, len([]rune(s)))
-	}
-	sh := &shell{mode: interactive, verbs: allVerbs()}
-	f.Fuzz(func(t *testing.T, line string, cursor int) {
-		head, candidates, tail := sh.complete(line, cursor)
-		whole := string([]rune(line)) // as the editor has it: bytes that are not UTF-8 are replaced
-		if !strings.HasPrefix(whole, head) || !strings.HasSuffix(whole, tail) || len(head)+len(tail) > len(whole) {
-			t.Errorf("%q at %d: %q … %q", line, cursor, head, tail)
-		}
-		if !parse.Printable(strings.Join(candidates, "")) {
-			t.Errorf("%q at %d offers %q", line, cursor, candidates)
-		}
-	})
 }

@@ -96,7 +96,7 @@ func runTxn(c *call) error {
 			if err := namespace.CheckCondition(ctx, cl, conditions[result.Failed].Path); err != nil {
 				return err
 			}
-			c.shell.status = exitFailed
+			c.setStatus(exitFailed)
 		}
 	}
 	return c.print(r)

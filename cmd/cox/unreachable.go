@@ -113,12 +113,6 @@ func isTimeout(err error) bool {
 	return ok && timeout.Timeout()
 }
 
-// isDialError reports whether no connection was made.
-func isDialError(err error) bool {
-	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "dial"
-}
-
 // describeAttempts lists the addresses that were tried, each with its error. It returns "" if err has none.
 func describeAttempts(err error) string {
 	dial, ok := errors.AsType[*client.DialError](err)

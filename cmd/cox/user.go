@@ -222,7 +222,7 @@ func (c *call) showUser(name string) error {
 		return err
 	}
 	if len(u.Roles) > 0 && !a.listsUser(u) {
-		return c.outside("user " + name)
+		return c.endpoint().outside("user " + name)
 	}
 	if r := newUserRecord(u, ""); c.out.JSON {
 		return c.print(r)
@@ -336,4 +336,23 @@ func (c *call) userToken(user string) error {
 		return err
 	}
 	return file.Finish()
+}
+
+// newPassword returns a user's new password. It reads --new-password-file or prompts twice.
+func (c *call) newPassword(user string) (client.Secret, error) {
+	if file, ok := c.Values[newPasswordOption.Long]; ok {
+		return client.ReadSecret(file)
+	}
+	first, err := c.askSecret("new password of " + user + ": ")
+	if errors.Is(err, errNoTerminal) {
+		return first, c.Misuse("%v: name a file with --new-password-file", err)
+	}
+	if err != nil {
+		return first, err
+	}
+	second, err := c.askSecret("the same again: ")
+	if err == nil && first != second {
+		err = errors.New("the passwords do not match; nothing was changed")
+	}
+	return first, err
 }

@@ -18,7 +18,10 @@ import (
 func (c *call) checkKeyspaceMove(u access.UserRecord, roles []string) (warning string, _ error) {
 	ctx, cancel := c.requestContext()
 	defer cancel()
-	cl := c.shell.cluster
+	cl, err := c.cluster()
+	if err != nil {
+		return "", err
+	}
 	from, err := etcdRootsOf(ctx, cl, u)
 	if err != nil || len(from) > 1 { // the etcd port already rejects a user with several keyspaces
 		return "", err

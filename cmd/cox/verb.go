@@ -10,12 +10,14 @@ import (
 )
 
 // A verb defines a command: its syntax, help and implementation. Each verb has its own file. Single
-// commands, the shell and scripts share the table in allVerbs.
+// commands, the shell and scripts share one table.
 type verb struct {
 	parse.Syntax
 	aliases []string
 	choices []string // the values of the first argument, if they are a fixed set
-	where   availability
+
+	inSession bool // only where several commands share a session: in the shell and in scripts
+	atPrompt  bool // only in the interactive shell
 
 	group   string // heading in the list of commands
 	summary string // one line, without a full stop
@@ -41,36 +43,16 @@ type verb struct {
 	operations bool // transaction operations follow the options; see call.words
 }
 
-func always(*call) bool { return true }
-
-// availability is where a verb can be used.
-type availability uint8
-
-const (
-	anywhere  availability = iota
-	inSession              // where several commands share a session: in the shell and in scripts
-	atPrompt               // in the interactive shell
-)
-
-// allVerbs is the table of commands, in the order in which help lists them.
-func allVerbs() []*verb {
+// builtin returns one of the verbs that control the shell itself, and so belong to this package.
+func builtin(name string) *verb {
 	verbs := []*verb{
-		createVerb(), getVerb(), setVerb(), putVerb(), touchVerb(), incrVerb(), deleteVerb(), deleteallVerb(), existsVerb(), statVerb(),
-		lsVerb(), treeVerb(), findVerb(), grepVerb(), duVerb(), cpVerb(), mvVerb(), getAllChildrenNumberVerb(), getEphemeralsVerb(),
-		exportVerb(), importVerb(), diffVerb(), mirrorVerb(),
-		setQuotaVerb(), listQuotaVerb(), delQuotaVerb(),
-		watchVerb(), addWatchVerb(), removewatchesVerb(), printwatchesVerb(),
-		lockVerb(), unlockVerb(), onceVerb(), semaphoreVerb(), limiterVerb(), electVerb(), observeVerb(), barrierVerb(), queueVerb(), groupVerb(), serviceVerb(), configVerb(), whyVerb(),
-		multiVerb(), txnVerb(), syncVerb(),
-		getACLVerb(), setACLVerb(), aclVerb(), whoamiVerb(), loginVerb(), userVerb(), roleVerb(), namespaceVerb(), accessVerb(),
-		statusVerb(), sessionVerb(), sessionsVerb(), killSessionVerb(), connectVerb(), closeVerb(), historyVerb(), redoVerb(), quitVerb(),
-		versionVerb(), completionVerb(), helpVerb(),
+		loginVerb(), sessionVerb(), connectVerb(), closeVerb(), historyVerb(), redoVerb(), quitVerb(), completionVerb(), helpVerb(),
 	}
-	for _, v := range verbs {
-		v.link()
-	}
-	return verbs
+	return verbs[slices.IndexFunc(verbs, func(v *verb) bool { return v.Name == name })]
 }
+
+// always is the value of [verb.readOnly] for a verb that never writes.
+func always(*call) bool { return true }
 
 // find returns the verb with the given name or alias. For an unknown name it returns a usage error
 // with a suggestion.
@@ -135,7 +117,7 @@ var foreignCommands = map[string]string{
 func (s *shell) names() []string {
 	var names []string
 	for _, v := range s.verbs {
-		if s.mode == oneShot && v.where != anywhere || s.mode == script && v.where == atPrompt {
+		if v.inSession && s.mode == oneShot || v.atPrompt && s.mode != interactive {
 			continue
 		}
 		names = append(names, v.Name)

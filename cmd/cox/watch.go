@@ -9,7 +9,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 )
@@ -68,7 +67,7 @@ func runWatch(c *call) error {
 	}
 	var program *run.EventProgram // nil to print events instead
 	if c.Program != nil {
-		program = &run.EventProgram{Program: run.Program{Args: c.Program, Servers: c.shell.connectString(), TLS: c.shell.variables(), Out: c.out}}
+		program = &run.EventProgram{Program: c.newProgram()}
 		if err := program.Find(); err != nil {
 			return err
 		}
@@ -83,7 +82,8 @@ func runWatch(c *call) error {
 	if c.Has("times") {
 		options = append(options, client.WithNodeStat())
 	}
-	cl, err := c.renewingClient()
+	c.renewSession()
+	cl, err := c.client()
 	if err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func (c *call) handleEvents(cl *client.Client, w *client.PersistentWatch, progra
 // runEventProgram runs the program for e. If e carries no data but its node may exist, it fetches
 // the data first.
 func (c *call) runEventProgram(program *run.EventProgram, e client.Event, earlier *earlierData) error {
-	c.shell.printEvents()
+	c.watches().flush()
 	hasData := e.Type != client.EventDeleted
 	switch {
 	case e.Type == client.EventChildrenChanged && earlier.latest != nil:
@@ -269,14 +269,13 @@ func (c *call) handleEvent(e client.Event, program *run.EventProgram, earlier *e
 		return c.runEventProgram(program, e, earlier)
 	}
 	r := newEventRecord(e, c.Has(valuesOption.Long))
-	r.bare = true
+	r.omitPrefix()
 	if c.Has("times") {
-		r.times, r.Event.TimeMS = true, e.Stat.MtimeMS
+		r.addTime()
 	}
 	if c.Has("before") || c.Has(valuesOption.Long) && c.out.Terminal && !c.out.JSON {
 		if data, ok := earlier.before(e); ok {
-			before := render.NewDataJSON(data)
-			r.Event.Before, r.before = &before, data
+			r.addBefore(data)
 		}
 	}
 	return c.print(r)

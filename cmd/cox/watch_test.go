@@ -161,7 +161,7 @@ func TestOneShotWatch(t *testing.T) {
 	out, in := io.Pipe()
 	status := make(chan int)
 	go func() {
-		s := runCommandLine([]string{"cox", "-s", cluster.Addrs()[0], "get", "-w", "/a"}, strings.NewReader(""), in, io.Discard)
+		s := runCommandLine(context.Background(), allVerbs(), []string{"cox", "-s", cluster.Addrs()[0], "get", "-w", "/a"}, strings.NewReader(""), in, io.Discard)
 		in.Close()
 		status <- s
 	}()
@@ -193,7 +193,7 @@ func TestScriptRelaysEvents(t *testing.T) {
 	output, out := io.Pipe()
 	status := make(chan int)
 	go func() {
-		s := runCommandLine([]string{"cox", "-s", cluster.Addrs()[0]}, script, out, io.Discard)
+		s := runCommandLine(context.Background(), allVerbs(), []string{"cox", "-s", cluster.Addrs()[0]}, script, out, io.Discard)
 		out.Close()
 		status <- s
 	}()

@@ -12,11 +12,27 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
+const (
+	// watchesMax limits the number of watches, because selecting over them takes linear time.
+	watchesMax = 10_000
+
+	// newestZxidMax is the timeout for asking the server for its latest zxid, which cox does when a
+	// watch's channel is full.
+	newestZxidMax = 300 * time.Millisecond
+
+	// burstPoll is how often cox checks whether a burst of watch events has ended, and burstMax is
+	// the longest it waits for that. The client delivers a few hundred thousand events per second,
+	// and buffers at most a few thousand.
+	burstPoll = time.Millisecond
+	burstMax  = time.Second
+)
+
 // watches holds the session's persistent watches and its one-shot watches that have not fired.
 // Nothing reads them while a command runs. Pending events are printed before the command's result,
 // because the servers send an event before any response that reflects the change. Between commands,
 // relayEvents prints events as they arrive.
 type watches struct {
+	client   *client.Client // the session's client; nil if there is none
 	list     []watch
 	silent   bool      // events are not printed, after "printwatches off"
 	deadline time.Time // when a single command with -w stops waiting; zero means never
@@ -58,26 +74,70 @@ type watchEvent struct {
 }
 
 // checkRoom returns an error if the watch limit has been reached.
-func (w *watches) checkRoom() error {
-	if len(w.list) >= watchesMax {
-		return fmt.Errorf("watch limit (%d) reached; remove some with removewatches, or all with connect", len(w.list))
+func (s *watches) checkRoom() error {
+	if len(s.list) >= watchesMax {
+		return fmt.Errorf("watch limit (%d) reached; remove some with removewatches, or all with connect", len(s.list))
 	}
 	return nil
 }
 
-// keepWatch records the watch that a read has set. It ignores nil.
-func (c *call) keepWatch(w *client.Watch, kind watchKind) {
+// reset forgets all watches, because the session has changed to that of cl, which may be nil.
+func (s *watches) reset(cl *client.Client) { s.client, s.list = cl, nil }
+
+// keep records the one-shot watch that a read of path has set, with the output for its event. It
+// ignores nil.
+func (s *watches) keep(w *client.Watch, kind watchKind, path string, out *render.Output) {
 	if w != nil {
-		c.shell.watches.list = append(c.shell.watches.list, watch{eventSource: w, kind: kind, path: c.Args[0], out: c.out})
+		s.list = append(s.list, watch{eventSource: w, kind: kind, path: path, out: out})
 	}
 }
 
-// printEvents prints the pending events.
-func (s *shell) printEvents() { s.print(s.readEvents(nil)) }
+// addPersistent sets the persistent watch that w describes, in place of any other at its path. With
+// resume, it continues where that one stopped, so that no event is lost.
+func (s *watches) addPersistent(ctx context.Context, w watch, resume bool, options []client.WatchOption) (err error) {
+	// Print pending events first, because the new watch may replace the one that holds them.
+	s.flush()
+	earlier := slices.IndexFunc(s.list, func(old watch) bool { return old.persistent() && old.path == w.path })
+	if earlier < 0 {
+		if err := s.checkRoom(); err != nil {
+			return err
+		}
+	} else if old, ok := s.list[earlier].eventSource.(*client.PersistentWatch); ok && resume {
+		options = append(options, client.Since(old.Zxid()))
+	}
+	if w.eventSource, err = s.client.AddWatch(ctx, w.path, options...); err != nil {
+		return err
+	}
+	if earlier < 0 {
+		s.list = append(s.list, w)
+		return nil
+	}
+	s.list[earlier].Close()
+	s.list[earlier] = w
+	return nil
+}
+
+// remove prints the pending events, closes the watches at path, and returns their number. If kinds
+// are given, it closes only those.
+func (s *watches) remove(path string, kinds ...watchKind) (removed int) {
+	s.flush()
+	s.list = slices.DeleteFunc(s.list, func(w watch) bool {
+		if w.path != path || len(kinds) > 0 && !slices.Contains(kinds, w.kind) {
+			return false
+		}
+		w.Close()
+		removed++
+		return true
+	})
+	return removed
+}
+
+// flush prints the pending events.
+func (s *watches) flush() { s.print(s.readEvents(nil)) }
 
 // readEvents appends all pending events to read, and removes the watches that have ended.
-func (s *shell) readEvents(read []watchEvent) []watchEvent {
-	s.watches.list = slices.DeleteFunc(s.watches.list, func(w watch) bool {
+func (s *watches) readEvents(read []watchEvent) []watchEvent {
+	s.list = slices.DeleteFunc(s.list, func(w watch) bool {
 		p, persistent := w.eventSource.(*client.PersistentWatch)
 		full := persistent && len(w.C()) == cap(w.C())
 		ended := w.read(&read)
@@ -108,7 +168,7 @@ func (w watch) read(read *[]watchEvent) bool {
 // the watch has ended. It reads until the watch's zxid catches up with the server's, which is the
 // only sign that no more events are pending. It polls for that, because the watch's zxid advances
 // shortly after an event is delivered.
-func (s *shell) readBurst(w watch, p *client.PersistentWatch, read *[]watchEvent) bool {
+func (s *watches) readBurst(w watch, p *client.PersistentWatch, read *[]watchEvent) bool {
 	poll := time.NewTicker(burstPoll)
 	defer poll.Stop()
 	giveUp := time.After(burstMax)
@@ -129,7 +189,7 @@ func (s *shell) readBurst(w watch, p *client.PersistentWatch, read *[]watchEvent
 
 // newestZxid returns the latest transaction that the server has applied, or 0 if the server does
 // not respond quickly. Events from later transactions need not be printed yet.
-func (s *shell) newestZxid() (z client.Zxid) {
+func (s *watches) newestZxid() (z client.Zxid) {
 	if s.client == nil {
 		return 0
 	}
@@ -142,15 +202,16 @@ func (s *shell) newestZxid() (z client.Zxid) {
 }
 
 // relayEvents prints watch events and session state changes as they arrive, until stop is closed.
-// above wraps each print, so that it does not disturb the prompt.
-func (s *shell) relayEvents(stop <-chan struct{}, above func(print func())) {
+// above wraps each print, so that it does not disturb the prompt. reportState prints the session's
+// state if it has changed, and returns a channel that is closed at the next change.
+func (s *watches) relayEvents(stop <-chan struct{}, above func(print func()), reportState func() <-chan struct{}) {
 	for {
 		cases := []reflect.SelectCase{
 			{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(stop)},
-			{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(s.reportState(above))},
+			{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(reportState())},
 		}
 		first := len(cases) // the index of the first watch
-		for _, w := range s.watches.list {
+		for _, w := range s.list {
 			cases = append(cases, reflect.SelectCase{Dir: reflect.SelectRecv, Chan: reflect.ValueOf(w.C())})
 		}
 		i, value, ok := reflect.Select(cases)
@@ -158,47 +219,47 @@ func (s *shell) relayEvents(stop <-chan struct{}, above func(print func())) {
 		case i == 0:
 			return
 		case i >= first:
-			w := s.watches.list[i-first]
+			w := s.list[i-first]
 			event, _ := value.Interface().(client.Event)
 			if !w.persistent() || !ok {
-				s.watches.list = slices.Delete(s.watches.list, i-first, i-first+1)
+				s.list = slices.Delete(s.list, i-first, i-first+1)
 			}
 			read := s.readEvents([]watchEvent{{w, event, !ok}})
-			if !s.watches.silent {
+			if !s.silent {
 				above(func() { s.print(read) })
 			}
 		}
 	}
 }
 
-// awaitWatches prints events until every watch has fired or ctx is done. It is used by a single
-// command with -w.
-func (s *shell) awaitWatches(ctx context.Context) error {
+// await prints events until every watch has fired or ctx is done. It is used by a single
+// command with -w. If the deadline passes, it returns the path of a watch that has not fired.
+func (s *watches) await(ctx context.Context) (pending string, _ error) {
 	var timeout <-chan time.Time
-	if !s.watches.deadline.IsZero() {
-		timeout = time.After(time.Until(s.watches.deadline))
+	if !s.deadline.IsZero() {
+		timeout = time.After(time.Until(s.deadline))
 	}
-	for len(s.watches.list) > 0 {
-		w := s.watches.list[0]
+	for len(s.list) > 0 {
+		w := s.list[0]
 		select {
 		case e, ok := <-w.C():
-			s.watches.list = s.watches.list[1:]
+			s.list = s.list[1:]
 			if !ok {
-				return w.Err()
+				return "", w.Err()
 			}
 			s.print([]watchEvent{{w, e, false}})
 		case <-timeout:
-			return &waitTimeoutError{w.path, "the watch has not fired", exitFailed}
+			return w.path, nil
 		case <-ctx.Done():
-			return ctx.Err()
+			return "", ctx.Err()
 		}
 	}
-	return nil
+	return "", nil
 }
 
 // print prints events in the order of their transactions, then which watches have ended and why.
-func (s *shell) print(events []watchEvent) {
-	if s.watches.silent {
+func (s *watches) print(events []watchEvent) {
+	if s.silent {
 		return
 	}
 	slices.SortStableFunc(events, func(a, b watchEvent) int { return cmp.Compare(a.position(), b.position()) })
@@ -219,31 +280,4 @@ func (e *watchEvent) position() client.Zxid {
 		return ^client.Zxid(0)
 	}
 	return e.event.Zxid
-}
-
-// reportState prints the session's state if it has changed since the last call, and returns a
-// channel that is closed at the next change. It does nothing and returns nil unless the shell is
-// interactive and has a session.
-func (s *shell) reportState(above func(print func())) <-chan struct{} {
-	if s.mode != interactive || s.client == nil {
-		return nil
-	}
-	state, changed := s.client.State()
-	if state == s.reported {
-		return changed
-	}
-	s.reported = state
-	above(func() {
-		switch state {
-		case client.Suspended:
-			s.out.PrintSentence("session suspended: the connection to %s is lost, looking for a server", s.server())
-		case client.Connected:
-			s.out.PrintSentence("session connected to %s", s.server())
-		case client.Expired:
-			s.out.PrintSentence("session expired: its ephemeral nodes and watches are gone; connect opens a new one")
-		}
-		// Ignore a flush error. If the terminal is gone, reading the next line reports it.
-		_ = s.out.Flush()
-	})
-	return changed
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"strings"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
@@ -53,24 +52,6 @@ func (r *identityRecord) PrintText(o *render.Output) {
 	}
 	if len(r.Namespaces) > 0 {
 		o.Printf("in       namespace %s\n", strings.Join(r.Namespaces, ", "))
-	}
-}
-
-// describeIdentity returns a hint prefix such as "you are alice; ", or "" if the servers do not
-// respond in time.
-func (s *shell) describeIdentity() string {
-	if s.client == nil {
-		return ""
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), identityMax)
-	defer cancel()
-	switch who, err := s.client.WhoAmI(ctx); {
-	case err != nil:
-		return ""
-	case who.User == "":
-		return "you are not logged in; "
-	default:
-		return "you are " + who.User + "; "
 	}
 }
 

@@ -123,7 +123,7 @@ func (c *call) orEtcdLock(ctx context.Context, cl *client.Client, name string, a
 }
 
 // recipeParents lists the nodes under which the why command looks for a relative name.
-var recipeParents = []string{layout.LocksRoot, layout.SemaphoresRoot, layout.ElectionsRoot, "/barriers", "/groups", servicesPath, layout.ConfigRoot}
+var recipeParents = []string{layout.LocksRoot, layout.SemaphoresRoot, layout.ElectionsRoot, "/barriers", "/groups", layout.ServicesRoot, layout.ConfigRoot}
 
 // findPath resolves a NAME argument. A name without a leading slash must exist under exactly one of
 // recipeParents. If it exists under none, findPath returns "".
@@ -133,7 +133,7 @@ func (c *call) findPath(ctx context.Context, cl *client.Client, name string) (st
 	}
 	reads := make([]client.ReadOp, len(recipeParents))
 	for i, parent := range recipeParents {
-		path, err := c.pathOf(name, parent)
+		path, err := c.PathOf(name, parent)
 		if err != nil {
 			return "", err
 		}

@@ -2,6 +2,7 @@ package parse
 
 import (
 	"math"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -179,3 +180,15 @@ func (c *Command) SetStale() { c.Values[level.Long] = "stale" }
 
 // Stale reports whether the command reads with --level stale. Such reads use a separate client.
 func (c *Command) Stale() bool { return strings.EqualFold(c.Values[level.Long], "stale") }
+
+// PathOf resolves a NAME argument. A name without a leading slash is relative to parent.
+func (c *Command) PathOf(name, parent string) (string, error) {
+	full := name
+	if !strings.HasPrefix(name, "/") {
+		full = parent + "/" + name
+	}
+	if full == "/" || path.Clean(full) != full {
+		return "", c.Misuse("NAME is a path such as /app/x, or x for %s/x, not %q", parent, name)
+	}
+	return full, nil
+}

@@ -1,0 +1,15 @@
+package main
+
+import "testing"
+
+// The prompt names a server and the path that all others are relative to, also with -r, which needs no session.
+func TestPrompt(t *testing.T) {
+	s := &shell{endpoint: endpoint{servers: []string{"a:1", "b:1"}, root: "/app"}}
+	if got := s.prompt(); got != "cox (not connected)> " {
+		t.Errorf("without a session: %q", got)
+	}
+	s.stale = true
+	if got := s.prompt(); got != "cox a:1/app> " {
+		t.Errorf("with -r: %q", got)
+	}
+}

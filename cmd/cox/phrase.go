@@ -1,0 +1,24 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+)
+
+// some lists the first five paths, followed by the number of remaining ones.
+func some(paths []string) string {
+	const shown = 5
+	if len(paths) <= shown {
+		return strings.Join(paths, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(paths[:shown], ", "), len(paths)-shown)
+}
+
+// binaryBytes formats a size in B, KiB, MiB or GiB, using the largest unit that yields at least 10.
+func binaryBytes(n uint64) string {
+	unit := 0
+	for ; n >= 10<<10 && unit < 3; unit++ {
+		n >>= 10
+	}
+	return fmt.Sprintf("%d %s", n, [...]string{"B", "KiB", "MiB", "GiB"}[unit])
+}
