@@ -16,7 +16,7 @@ import (
 // fill creates nodes, many in a transaction.
 func fill(t *testing.T, c *client.Client, paths []string) {
 	t.Helper()
-	for some := range slices.Chunk(paths, deletesMax) {
+	for some := range slices.Chunk(paths, opsPerBatch) {
 		ops := make([]client.Op, len(some))
 		for i, path := range some {
 			ops[i] = client.CreateOp(path, nil)

@@ -71,12 +71,12 @@ type exporter struct {
 }
 
 func (e *exporter) run() error {
-	options, err := e.asOf()
+	options, err := e.call.asOf()
 	if err != nil {
 		return err
 	}
 	var unreadable []string
-	for n, err := range e.nodes(e.root, &unreadable, append(options, client.WithZxid(&e.zxid))...) {
+	for n, err := range e.call.nodes(e.root, &unreadable, append(options, client.WithZxid(&e.zxid))...) {
 		if err == nil && !e.begun {
 			err = e.begin()
 		}
@@ -161,7 +161,7 @@ func (e *exporter) printNamespace(name namespace.Scope) error {
 		return nil
 	}
 	e.namespace = name
-	n, exists, err := e.lookUpNamespace(string(name))
+	n, exists, err := e.call.lookUpNamespace(string(name))
 	if !exists {
 		return err
 	}

@@ -77,7 +77,7 @@ func (e *exporter) readLeases(dir string) (map[int64]int64, error) {
 		return nil, err
 	}
 	leftMS := map[int64]int64{}
-	unreadable, err := e.readableSubtree(dir, func(lease client.Entry) error {
+	unreadable, err := e.call.readableSubtree(dir, func(lease client.Entry) error {
 		id, ttl := keyspace.LeaseID(nodepath.Name(lease.Path)), lease.Stat.TTLMS
 		switch {
 		case id == 0:
@@ -111,7 +111,7 @@ func (e *exporter) currentLeases(dir string) (map[int64]int64, error) {
 	if listed || err != nil {
 		return leftMS, err
 	}
-	_, err = e.readableSubtree(dir, func(lease client.Entry) error {
+	_, err = e.call.readableSubtree(dir, func(lease client.Entry) error {
 		leftMS[keyspace.LeaseID(nodepath.Name(lease.Path))] = lease.Stat.TTLMS
 		return nil
 	})

@@ -22,7 +22,7 @@ func FuzzCommandLine(f *testing.F) {
 		"set -- -a -b", "multi create /a ; set /b 'x;' ;", "txn check /a then set /a b else get /a", "redo 1", "get -v", "queue --key take put q x", "config -- set a -1", "set /a \"\\x00\" -v 1"} {
 		f.Add(s)
 	}
-	sh := &shell{verbs: allVerbs()}
+	sh := &shell{verbs: AllVerbs()}
 	f.Fuzz(func(t *testing.T, line string) {
 		words, err := parse.Split(line)
 		if err != nil || len(words) == 0 {
@@ -93,7 +93,7 @@ func FuzzRunLine(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, line string) {
 		s := &shell{
-			mode: interactive, closed: true, verbs: allVerbs(), timeout: timeoutDefault, out: render.New(io.Discard, io.Discard),
+			mode: interactive, closed: true, verbs: AllVerbs(), timeout: timeoutDefault, out: render.New(io.Discard, io.Discard),
 			history: &history{commands: []string{"get /a", "redo 1", "cox redo 3", "#"}}, lines: &fixedLines{[]string{"create /a", "then", line, "end"}},
 		}
 		if words, err := parse.CommandLine(line); err == nil && len(words) > 0 && slices.Contains([]string{"connect", "login", "addauth"}, words[0].Text) {
@@ -112,7 +112,7 @@ func FuzzComplete(f *testing.F) {
 		"multi create ", "config set ", "é\u00a0get /", "\"", "ls -sw ", "kill-session "} {
 		f.Add(s, len([]rune(s)))
 	}
-	sh := &shell{mode: interactive, verbs: allVerbs()}
+	sh := &shell{mode: interactive, verbs: AllVerbs()}
 	f.Fuzz(func(t *testing.T, line string, cursor int) {
 		head, candidates, tail := sh.complete(line, cursor)
 		whole := string([]rune(line)) // as the editor has it: bytes that are not UTF-8 are replaced

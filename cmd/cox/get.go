@@ -128,7 +128,7 @@ func runGetRecursive(c *call) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.subtree(c.Args[0], c.printValue, append(asOf, client.WithData(), client.WithStats())...)
+	_, err = c.subtree(c.Args[0], func(e client.Entry) error { return c.printValue(e) }, append(asOf, client.WithData(), client.WithStats())...)
 	return err
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"flag"
 	"fmt"
 	"go/ast"
 	"reflect"
@@ -93,7 +94,7 @@ func TestJSONReference(t *testing.T) {
 		}
 		regions[region] = strings.Join(blocks, "\n")
 	}
-	generated.Regions(t, "../../docs/shell-json.md", regions, *update)
+	generated.Regions(t, "../../docs/shell-json.md", regions, *updateJSON)
 }
 
 func TestJSONReferenceIsComplete(t *testing.T) {
@@ -129,3 +130,5 @@ func TestJSONReferenceIsComplete(t *testing.T) {
 		}
 	}
 }
+
+var updateJSON = flag.Bool("update", false, "rewrite the generated parts of the JSON reference")

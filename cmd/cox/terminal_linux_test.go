@@ -186,7 +186,8 @@ func TestInteractive(t *testing.T) {
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatalf("the history: %v, %v", info, err)
 	}
-	if got := openHistory(path).earlier; len(got) < 5 || got[2] != "get /nope" {
+	text, err := os.ReadFile(path)
+	if got := strings.Split(strings.TrimSpace(string(text)), "\n"); err != nil || len(got) < 5 || got[2] != "get /nope" {
 		t.Errorf("the history is %q", got)
 	}
 }

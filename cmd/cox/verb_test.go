@@ -80,7 +80,7 @@ func parseLine(t *testing.T, line string) (parse.Command, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v, err := (&shell{verbs: allVerbs()}).find(words[0].Text)
+	v, err := (&shell{verbs: AllVerbs()}).find(words[0].Text)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func parseLine(t *testing.T, line string) (parse.Command, error) {
 // Two options of one command must not have the same name, and each argument that must be given needs a name to ask for.
 func TestTableOfVerbs(t *testing.T) {
 	names := map[string]bool{}
-	for _, v := range withSubcommands(allVerbs()) {
+	for _, v := range withSubcommands(AllVerbs()) {
 		for _, name := range append(v.aliases, v.Name) {
 			if names[name] {
 				t.Errorf("there are two commands %s", name)
@@ -130,7 +130,7 @@ func TestTableOfVerbs(t *testing.T) {
 }
 
 func TestNearest(t *testing.T) {
-	names := (&shell{verbs: allVerbs(), mode: interactive}).names()
+	names := (&shell{verbs: AllVerbs(), mode: interactive}).names()
 	tests := []struct{ typed, want string }{
 		{"crate", "create"},
 		{"craete", "create"},
