@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -26,7 +27,7 @@ func TestConfigWatch(t *testing.T) {
 	if err := p.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
-	if status, rest := p.ended(); status != exitDone || rest != "" {
+	if status, rest := p.ended(); status != command.ExitDone || rest != "" {
 		t.Errorf("exit status %d, %q, %q", status, rest, p.stderr.String())
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/endpoint"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/verbs"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -32,7 +35,7 @@ func TestNoQuorum(t *testing.T) {
 		}
 	}
 	status, _, stderr := cox(cluster, "", "--timeout", "4s", "--json", "ls", "/")
-	if status != exitFailed || !strings.HasPrefix(stderr, `{"error":{"name":"NoQuorum","message":"no quorum: `) {
+	if status != command.ExitFailed || !strings.HasPrefix(stderr, `{"error":{"name":"NoQuorum","message":"no quorum: `) {
 		t.Errorf("exit status %d, %q", status, stderr)
 	}
 	if addr := cluster.Addrs()[leader]; !strings.Contains(stderr, addr+": ") {
@@ -52,12 +55,12 @@ func TestNoQuorum(t *testing.T) {
 
 // If no server listens, cox gives up after about a second, or after --timeout if that is shorter.
 func TestUnreachableQuickly(t *testing.T) {
-	const limit = 10 * reachMax // far from a minute, and what a busy machine needs
+	const limit = 10 * endpoint.ReachMax // far from a minute, and what a busy machine needs
 	for _, timeout := range []string{"1m", "100ms"} {
 		var errs strings.Builder
 		start := time.Now()
-		status := runCommandLine(context.Background(), allVerbs(), []string{"cox", "-s", strings.Join(ports.Refusing(t, 2), ","), "--timeout", timeout, "ls", "/"}, strings.NewReader(""), io.Discard, &errs)
-		if took := time.Since(start); status != exitFailed || took > limit || !strings.HasPrefix(errs.String(), "cox: no server reachable: ") {
+		status := command.Main(context.Background(), verbs.All(), []string{"cox", "-s", strings.Join(ports.Refusing(t, 2), ","), "--timeout", timeout, "ls", "/"}, strings.NewReader(""), io.Discard, &errs)
+		if took := time.Since(start); status != command.ExitFailed || took > limit || !strings.HasPrefix(errs.String(), "cox: no server reachable: ") {
 			t.Errorf("exit status %d after %v, %q", status, took, errs.String())
 		}
 	}
@@ -66,11 +69,11 @@ func TestUnreachableQuickly(t *testing.T) {
 // With --waitforconnection cox goes on until --timeout, because the server may be starting.
 func TestWaitForConnection(t *testing.T) {
 	t.Parallel()
-	const timeout = reachMax + 250*time.Millisecond
+	const timeout = endpoint.ReachMax + 250*time.Millisecond
 	start := time.Now()
 	var errs strings.Builder
-	status := runCommandLine(context.Background(), allVerbs(), []string{"cox", "-server", ports.Refusing(t, 1)[0], "-waitforconnection", "-timeout", timeout.String(), "ls", "/"}, strings.NewReader(""), io.Discard, &errs)
-	if took := time.Since(start); status != exitFailed || took < timeout || !strings.HasPrefix(errs.String(), "cox: no server reachable: ") {
+	status := command.Main(context.Background(), verbs.All(), []string{"cox", "-server", ports.Refusing(t, 1)[0], "-waitforconnection", "-timeout", timeout.String(), "ls", "/"}, strings.NewReader(""), io.Discard, &errs)
+	if took := time.Since(start); status != command.ExitFailed || took < timeout || !strings.HasPrefix(errs.String(), "cox: no server reachable: ") {
 		t.Errorf("exit status %d after %v, %q", status, took, errs.String())
 	}
 }
@@ -83,8 +86,8 @@ func TestTimeoutWithoutUnit(t *testing.T) {
 	}
 	defer silent.Close()
 	var errs strings.Builder
-	status := runCommandLine(context.Background(), allVerbs(), []string{"cox", "-s", silent.Addr().String(), "--timeout", "100", "ls"}, strings.NewReader(""), io.Discard, &errs)
-	if want := "--timeout 100 is in milliseconds: 100s is in seconds"; status != exitFailed || !strings.Contains(errs.String(), want) {
+	status := command.Main(context.Background(), verbs.All(), []string{"cox", "-s", silent.Addr().String(), "--timeout", "100", "ls"}, strings.NewReader(""), io.Discard, &errs)
+	if want := "--timeout 100 is in milliseconds: 100s is in seconds"; status != command.ExitFailed || !strings.Contains(errs.String(), want) {
 		t.Errorf("exit status %d, %s; want %s", status, errs.String(), want)
 	}
 }
@@ -94,16 +97,16 @@ func TestInterrupted(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	ctx, cancel := context.WithCancel(t.Context())
-	get := func(c *call) error {
-		cl, err := c.client()
+	get := func(c *command.Call) error {
+		cl, err := c.Client()
 		cancel()
 		if err == nil {
-			_, err = cl.Get(c.ctx, "/e")
+			_, err = cl.Get(c.Ctx, "/e")
 		}
 		return err
 	}
 	status, _, stderr := coxWith(ctx, cluster, get, "create -e /e\ntest\n")
-	if status != exitFailed || stderr != "cox: line 2: interrupted\n" {
+	if status != command.ExitFailed || stderr != "cox: line 2: interrupted\n" {
 		t.Errorf("exit status %d, %q", status, stderr)
 	}
 	if _, there, err := cluster.Client(t).Exists(t.Context(), "/e"); there || err != nil {
@@ -164,10 +167,10 @@ func TestBusyServer(t *testing.T) {
 		stderr     string
 	}{
 		{3, "1m", 0, ""},
-		{1000, "200ms", exitFailed, "cox: throttled: /a\n"},
+		{1000, "200ms", command.ExitFailed, "cox: throttled: /a\n"},
 	} {
 		var errs strings.Builder
-		status := runCommandLine(context.Background(), allVerbs(), []string{"cox", "-s", busyServer(t, c.rejections), "--timeout", c.timeout, "delete", "/a"}, strings.NewReader(""), io.Discard, &errs)
+		status := command.Main(context.Background(), verbs.All(), []string{"cox", "-s", busyServer(t, c.rejections), "--timeout", c.timeout, "delete", "/a"}, strings.NewReader(""), io.Discard, &errs)
 		if status != c.status || errs.String() != c.stderr {
 			t.Errorf("%d rejections: exit status %d, %q", c.rejections, status, errs.String())
 		}

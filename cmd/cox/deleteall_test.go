@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/bulk"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/nodecmd"
 	"github.com/coxswain-io/coxswain/internal/clientside/batchdelete"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -16,7 +19,7 @@ import (
 // fill creates nodes, many in a transaction.
 func fill(t *testing.T, c *client.Client, paths []string) {
 	t.Helper()
-	for some := range slices.Chunk(paths, opsPerBatch) {
+	for some := range slices.Chunk(paths, bulk.OpsPerBatch) {
 		ops := make([]client.Op, len(some))
 		for i, path := range some {
 			ops[i] = client.CreateOp(path, nil)
@@ -53,11 +56,11 @@ func TestLargeTree(t *testing.T) {
 	}
 	want = slices.Insert(want, 9, "/big/000007/below")
 	status, stdout, stderr := cox(cluster, "", "ls", "-R", "/big")
-	if got := strings.Fields(stdout); status != exitDone || !slices.Equal(got, want) {
+	if got := strings.Fields(stdout); status != command.ExitDone || !slices.Equal(got, want) {
 		t.Errorf("ls -R: exit status %d, %d lines, %s", status, len(got), stderr)
 	}
 	status, stdout, stderr = cox(cluster, "", "deleteall", "-b", "300", "/big")
-	if status != exitDone || stdout != fmt.Sprintf("Deleted /big (%d nodes)\n", nodes+2) {
+	if status != command.ExitDone || stdout != fmt.Sprintf("Deleted /big (%d nodes)\n", nodes+2) {
 		t.Errorf("deleteall: exit status %d, %q, %s", status, stdout, stderr)
 	}
 }
@@ -77,14 +80,14 @@ func TestDeleteallInParts(t *testing.T) {
 	}
 	fill(t, c, paths)
 	status, _, stderr := cox(cluster, "", "deleteall", "--atomic", "/big")
-	if status != exitFailed || !strings.HasPrefix(stderr, "cox: too many: /big (") || !strings.Contains(stderr, "--atomic") {
+	if status != command.ExitFailed || !strings.HasPrefix(stderr, "cox: too many: /big (") || !strings.Contains(stderr, "--atomic") {
 		t.Errorf("--atomic: exit status %d, %q", status, stderr)
 	}
 	if n, err := c.Descendants(t.Context(), "/big"); err != nil || int(n) != len(paths)-1 {
 		t.Fatalf("there are %d nodes, %v", n, err)
 	}
 	status, stdout, stderr := cox(cluster, "", "--json", "deleteall", "/big")
-	if want := fmt.Sprintf(`{"path":"/big","deleted":%d,"atomic":false}`+"\n", len(paths)); status != exitDone || stdout != want {
+	if want := fmt.Sprintf(`{"path":"/big","deleted":%d,"atomic":false}`+"\n", len(paths)); status != command.ExitDone || stdout != want {
 		t.Errorf("exit status %d, %q, %s", status, stdout, stderr)
 	}
 	if _, there, err := c.Exists(t.Context(), "/big"); there || err != nil {
@@ -112,8 +115,8 @@ func TestDeleteallInPartsWithOthers(t *testing.T) {
 		}
 	})
 	var d *batchdelete.Deletion
-	withCall(t, cluster, func(call *call) error {
-		d = call.newDeletion(c, 100)
+	withCall(t, cluster, func(call *command.Call) error {
+		d = nodecmd.NewDeletion(call, c, 100)
 		return d.InBatches("/w")
 	})
 	meddling.Wait()

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/exportcmd"
 	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -70,19 +72,19 @@ func TestExportImportExportIsTheSame(t *testing.T) {
 		}
 	}
 	status, first, stderr := cox(cluster, "", "export", "/from")
-	if status != exitDone || strings.Count(first, "\n") != nodes+2 {
+	if status != command.ExitDone || strings.Count(first, "\n") != nodes+2 {
 		t.Fatalf("export: exit status %d, %d lines, %s", status, strings.Count(first, "\n"), stderr)
 	}
 	other := servertest.Start(t, 1)
 	status, stdout, stderr := cox(other, first, "import", "-")
 	want := fmt.Sprintf("Imported /from (%d created; in parts: more than one transaction takes)\n", nodes)
-	if status != exitDone || stdout != want {
+	if status != command.ExitDone || stdout != want {
 		t.Fatalf("import: exit status %d, %q, %s", status, stdout, stderr)
 	}
-	if status, second, stderr := cox(other, "", "export", "/from"); status != exitDone || withoutEnd(second) != withoutEnd(first) {
+	if status, second, stderr := cox(other, "", "export", "/from"); status != command.ExitDone || withoutEnd(second) != withoutEnd(first) {
 		t.Errorf("the second export differs: exit status %d, %d bytes, the first has %d; %s", status, len(second), len(first), stderr)
 	}
-	if status, stdout, stderr := cox(other, first, "diff", "-", "/from"); status != exitDone || stdout != "" {
+	if status, stdout, stderr := cox(other, first, "diff", "-", "/from"); status != command.ExitDone || stdout != "" {
 		t.Errorf("diff: exit status %d, %.200q, %s", status, stdout, stderr)
 	}
 }
@@ -104,7 +106,7 @@ func TestExportKeepsNullData(t *testing.T) {
 	if withoutEnd(first) != want {
 		t.Errorf("%s, %s", first, stderr)
 	}
-	if status, _, stderr := cox(cluster, first, "import", "--to", "/copy", "-"); status != exitDone {
+	if status, _, stderr := cox(cluster, first, "import", "--to", "/copy", "-"); status != command.ExitDone {
 		t.Fatal(stderr)
 	}
 	if _, err := c.Multi(t.Context(), plumbing.NullData(client.SetOp("/from/set", nil))); err != nil {
@@ -113,10 +115,10 @@ func TestExportKeepsNullData(t *testing.T) {
 	if _, stdout, _ := cox(cluster, "", "diff", "/copy", "/from"); stdout != "-{\"path\":\"set\"}\n+{\"path\":\"set\",\"null\":true}\n" {
 		t.Errorf("diff: %s", stdout)
 	}
-	if status, _, stderr := cox(cluster, strings.Replace(first, `"set"`, `"set","null":true`, 1), "import", "--to", "/copy", "--replace", "-"); status != exitDone {
+	if status, _, stderr := cox(cluster, strings.Replace(first, `"set"`, `"set","null":true`, 1), "import", "--to", "/copy", "--replace", "-"); status != command.ExitDone {
 		t.Fatal(stderr)
 	}
-	if status, stdout, _ := cox(cluster, "", "diff", "/copy", "/from"); status != exitDone || stdout != "" {
+	if status, stdout, _ := cox(cluster, "", "diff", "/copy", "/from"); status != command.ExitDone || stdout != "" {
 		t.Errorf("after an import that replaces: %s", stdout)
 	}
 }
@@ -142,11 +144,11 @@ func TestImportAgainDoesTheRest(t *testing.T) {
 	if _, err := c.Multi(t.Context(), ops...); err != nil {
 		t.Fatal(err)
 	}
-	if status, _, stderr := cox(cluster, "", "import", "--atomic", file); status != exitFailed || !strings.Contains(stderr, "1600 changes") {
+	if status, _, stderr := cox(cluster, "", "import", "--atomic", file); status != command.ExitFailed || !strings.Contains(stderr, "1600 changes") {
 		t.Errorf("--atomic: exit status %d, %s", status, stderr)
 	}
 	status, stdout, stderr := cox(cluster, "", "--json", "import", file)
-	if want := `{"path":"/many","created":1600,"set":0,"deleted":0,"unchanged":901,"atomic":false}` + "\n"; status != exitDone || stdout != want {
+	if want := `{"path":"/many","created":1600,"set":0,"deleted":0,"unchanged":901,"atomic":false}` + "\n"; status != command.ExitDone || stdout != want {
 		t.Errorf("exit status %d, %q, %s", status, stdout, stderr)
 	}
 	if n, err := c.Descendants(t.Context(), "/many"); n != 2_500 || err != nil {
@@ -170,10 +172,10 @@ func TestImportOfLargeNodes(t *testing.T) {
 		}
 	}
 	_, text, _ := cox(cluster, "", "export", "/large")
-	if status, stdout, stderr := cox(cluster, text, "import", "--to", "/copy", "-"); status != exitDone || !strings.HasPrefix(stdout, "Imported /copy (3 created; in parts") {
+	if status, stdout, stderr := cox(cluster, text, "import", "--to", "/copy", "-"); status != command.ExitDone || !strings.HasPrefix(stdout, "Imported /copy (3 created; in parts") {
 		t.Errorf("exit status %d, %q, %s", status, stdout, stderr)
 	}
-	if status, stdout, stderr := cox(cluster, "", "diff", "/large", "/copy"); status != exitDone {
+	if status, stdout, stderr := cox(cluster, "", "diff", "/large", "/copy"); status != command.ExitDone {
 		t.Errorf("the copy differs: exit status %d, %.200q, %s", status, stdout, stderr)
 	}
 }
@@ -183,7 +185,7 @@ func TestImportSavedByAnyEditor(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	for form, text := range saved("{\"coxswain_export\":1,\"root\":\"/a\"}\n{\"path\":\"größe\",\"data\":\"10 Å\"}\n") {
-		if status, _, stderr := cox(cluster, text, "import", "-"); status != exitDone {
+		if status, _, stderr := cox(cluster, text, "import", "-"); status != command.ExitDone {
 			t.Errorf("%s: exit status %d, %s", form, status, stderr)
 		}
 		if _, stdout, _ := cox(cluster, "get /a/größe\ndeleteall /a\n"); stdout != "10 Å\nDeleted /a (2 nodes)\n" {
@@ -203,15 +205,15 @@ func TestImportNoticesOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	_, _, stderr := coxWith(t.Context(), cluster, func(call *call) error {
-		p := &importPlan{call: call, file: file, replace: true}
-		if err := p.make(); err != nil {
+	_, _, stderr := coxWith(t.Context(), cluster, func(call *command.Call) error {
+		p := &exportcmd.ImportPlan{Call: call, File: file, Replace: true}
+		if err := p.Make(); err != nil {
 			return err
 		}
 		if _, err := c.Set(t.Context(), "/a/b", []byte("other")); err != nil {
 			return err
 		}
-		return p.carryOut()
+		return p.CarryOut()
 	}, "", "test")
 	if stderr != "cox: mismatch: /a/b (modified by another session during the import; run it again)\n" {
 		t.Error(stderr)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -47,7 +48,7 @@ func TestCutExportChangesNothing(t *testing.T) {
 	}
 	before := snapshot()
 	for _, cut := range cuts {
-		if status, stdout, _ := cox(target, file[:cut], "import", "--replace", "--delete", "--yes", "-"); status != exitFailed {
+		if status, stdout, _ := cox(target, file[:cut], "import", "--replace", "--delete", "--yes", "-"); status != command.ExitFailed {
 			t.Fatalf("cut after %d of %d bytes: exit status %d, %s", cut, len(file), status, stdout)
 		}
 	}
@@ -67,44 +68,12 @@ func TestDeletingWithFormat1NeedsYes(t *testing.T) {
 		option  string
 		status  int
 		deletes bool
-	}{{"--replace", exitFailed, false}, {"--dry-run", exitDone, false}, {"--yes", exitDone, true}} {
+	}{{"--replace", command.ExitFailed, false}, {"--dry-run", command.ExitDone, false}, {"--yes", command.ExitDone, true}} {
 		mustCox(t, cluster, "", "put", "-p", "/app/z", "x")
 		status, _, stderr := cox(cluster, file, "import", "--delete", test.option, "-")
 		exists, _, _ := cox(cluster, "", "exists", "/app/z")
-		if deleted := exists != exitDone; status != test.status || deleted != test.deletes {
+		if deleted := exists != command.ExitDone; status != test.status || deleted != test.deletes {
 			t.Errorf("%s: exit status %d, deleted: %t, %s", test.option, status, deleted, stderr)
-		}
-	}
-}
-
-func TestExposureRules(t *testing.T) {
-	bob, err := access.ParseList("user:bob:r")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var open protection
-	team, secured := protection{namespaced: true}, protection{loginsRequired: true}
-	for _, test := range []struct {
-		was, is protection
-		want    string
-	}{
-		{open, open, ""},
-		{open, team, ""},
-		{team, team, ""},
-		{team, open, "it was in a namespace"},
-		{team, secured, "it was in a namespace"},
-		{secured, secured, ""},
-		{secured, team, ""},
-		{secured, open, "anonymous clients"},
-		{secured, protection{acl: bob}, ""},
-		{secured, protection{acl: access.Open()}, "anonymous clients"},
-		{protection{acl: bob}, protection{acl: bob}, ""},
-		{protection{acl: bob}, protection{acl: bob, namespaced: true}, "its ACL"},
-		{protection{acl: access.Open()}, team, ""},
-		{protection{acl: bob, namespaced: true}, team, ""},
-	} {
-		if got := exposure(test.was, test.is); !strings.HasPrefix(got, test.want) || test.want == "" && got != "" {
-			t.Errorf("from %+v to %+v: %q, want %q", test.was, test.is, got, test.want)
 		}
 	}
 }
@@ -156,7 +125,7 @@ func TestImportProtectsClosedSubtree(t *testing.T) {
 	mustCox(t, cluster, "", root("put", "-p", access.Root, access.Mode{Closed: []string{"/app/closed"}}.String())...)
 	for _, path := range []string{"/app", "/app/closed/key"} {
 		file := mustCox(t, cluster, "", root("export", path)...)
-		if status, _, stderr := cox(cluster, file, root("import", "--to", "/copy", "-")...); status != exitFailed || !strings.Contains(stderr, "anonymous clients") {
+		if status, _, stderr := cox(cluster, file, root("import", "--to", "/copy", "-")...); status != command.ExitFailed || !strings.Contains(stderr, "anonymous clients") {
 			t.Errorf("%s: exit status %d, %s", path, status, stderr)
 		}
 		mustCox(t, cluster, "", root("deleteall", path)...)
@@ -171,7 +140,7 @@ func TestImportCountsOnlyAnACLThatStays(t *testing.T) {
 	const file = `{"coxswain_export":2,"root":"/secret","logins_required":true}` + "\n" +
 		`{"path":".","data":"new"}` + "\n" + `{"end":{"zxid":"0x1"}}` + "\n"
 	mustCox(t, cluster, "", "create", "/secret", "old", "ip:127.0.0.1:cdrwa")
-	if status, _, stderr := cox(cluster, file, "import", "--replace", "--delete-acls", "-"); status != exitFailed || !strings.Contains(stderr, "less protected") {
+	if status, _, stderr := cox(cluster, file, "import", "--replace", "--delete-acls", "-"); status != command.ExitFailed || !strings.Contains(stderr, "less protected") {
 		t.Errorf("exit status %d, %s", status, stderr)
 	}
 	mustCox(t, cluster, file, "import", "--replace", "-")

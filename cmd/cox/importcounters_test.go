@@ -5,34 +5,12 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/exportcmd"
 	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/znode"
 )
-
-func TestImportRecognizesLargeSequenceNumbers(t *testing.T) {
-	for children, want := range map[string]int64{
-		"/q/items/500-0100000007":                            100000007,
-		"/q/items/500-4294967296-retry-0000000003":           4294967296,
-		"/q/items/500-10000000012":                           10000000012,
-		"/q/j-0099999999 /q/j-0100000000":                    100000000,
-		"/q/j-0200000000 /q/j-0200000001 /q/j-0200000009":    200000009,
-		"/q/j-0000000001 /q/j-0000000002 /q/user-0612345678": 2,
-		"/q/0612345678 /q/0687654321":                        -1,
-		"/q/at-1798539838 /q/at-1798539839":                  -1,
-	} {
-		var parent importParent
-		got := int64(-1)
-		for path := range strings.FieldsSeq(children) {
-			if sequence, ok := parent.sequenceOf(path); ok {
-				got = max(got, sequence)
-			}
-		}
-		if got != want {
-			t.Errorf("%s: the highest sequence number is %d, want %d", children, got, want)
-		}
-	}
-}
 
 // exportWithCounters returns an export of /app from a cluster that was restored with a sequence gap.
 // Only /app/ids shows that it has sequential children.
@@ -53,12 +31,12 @@ func TestImportRaisesCountersWithoutWrites(t *testing.T) {
 	file, target := exportWithCounters(t), servertest.Start(t, 1)
 	mustCox(t, target, "", "create", "-p", "/app/ids/id-0000000000")
 	mustCox(t, target, "", "create", "/app/url", "new")
-	if status, _, stderr := cox(target, file, "import", "-"); status != exitDone || strings.Contains(stderr, "/app/url") {
+	if status, _, stderr := cox(target, file, "import", "-"); status != command.ExitDone || strings.Contains(stderr, "/app/url") {
 		t.Errorf("exit status %d, %s", status, stderr)
 	}
 	for path, want := range map[string]znode.Counters{"/app/ids": {Sequence: 1001}, "/app/url": {Sequence: 1000}} {
-		if n, err := target.Client(t).Get(t.Context(), path); err != nil || countersOf(n.Stat) != want {
-			t.Errorf("%s has %+v, want %+v: %v", path, countersOf(n.Stat), want, err)
+		if n, err := target.Client(t).Get(t.Context(), path); err != nil || exportcmd.CountersOf(n.Stat) != want {
+			t.Errorf("%s has %+v, want %+v: %v", path, exportcmd.CountersOf(n.Stat), want, err)
 		}
 	}
 }
@@ -66,7 +44,7 @@ func TestImportRaisesCountersWithoutWrites(t *testing.T) {
 func TestImportNeedsCreatePermissionOnlyForEssentialCounters(t *testing.T) {
 	t.Parallel()
 	file := exportWithCounters(t)
-	for denied, want := range map[string]int{"/app/url": exitDone, "/app/ids": exitFailed} {
+	for denied, want := range map[string]int{"/app/url": command.ExitDone, "/app/ids": command.ExitFailed} {
 		target := servertest.Start(t, 1)
 		mustCox(t, target, "", "create", "-p", "/app/ids/id-0000000000")
 		mustCox(t, target, "", "create", "/app/url", "old")
@@ -78,8 +56,8 @@ func TestImportNeedsCreatePermissionOnlyForEssentialCounters(t *testing.T) {
 		if got := mustCox(t, target, "", "get", "/app/url"); !strings.Contains(got, "new") {
 			t.Errorf("%s: the value is %q", denied, got)
 		}
-		if n, err := target.Client(t).Get(t.Context(), "/app/ids"); err != nil || (countersOf(n.Stat).Sequence > 1000) != (want == exitDone) {
-			t.Errorf("%s: /app/ids has %+v: %v", denied, countersOf(n.Stat), err)
+		if n, err := target.Client(t).Get(t.Context(), "/app/ids"); err != nil || (exportcmd.CountersOf(n.Stat).Sequence > 1000) != (want == command.ExitDone) {
+			t.Errorf("%s: /app/ids has %+v: %v", denied, exportcmd.CountersOf(n.Stat), err)
 		}
 	}
 }

@@ -5,13 +5,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/verbs"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 func TestImportForEtcdNamesItsReplacement(t *testing.T) {
 	var out strings.Builder
-	status := runCommandLine(context.Background(), allVerbs(), []string{"cox", "import", "--etcd", "-"}, strings.NewReader(`{"header":{"revision":7}}`), &out, &out)
+	status := command.Main(context.Background(), verbs.All(), []string{"cox", "import", "--etcd", "-"}, strings.NewReader(`{"header":{"revision":7}}`), &out, &out)
 	if status == 0 || !strings.Contains(out.String(), "use coxswain import --from-etcd") {
 		t.Errorf("status %d: %s", status, &out)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/znode"
@@ -18,7 +19,7 @@ import (
 func mustCox(t *testing.T, cluster *servertest.Cluster, input string, args ...string) string {
 	t.Helper()
 	status, stdout, stderr := cox(cluster, input, args...)
-	if status != exitDone {
+	if status != command.ExitDone {
 		t.Fatalf("%v: exit status %d, %s", args, status, stderr)
 	}
 	return stdout
@@ -99,7 +100,7 @@ func TestExportKeepsLeasedKeysAndRevisionOrder(t *testing.T) {
 	for _, option := range []string{"--atomic", "--unordered"} {
 		mustCox(t, target, "", "deleteall", "/etcd")
 		status, stdout, stderr := cox(target, file, "import", option, "-")
-		if status != exitDone || strings.Contains(stdout, "in parts") || !strings.Contains(stderr, "order is lost") {
+		if status != command.ExitDone || strings.Contains(stdout, "in parts") || !strings.Contains(stderr, "order is lost") {
 			t.Errorf("%s: exit status %d, %s%s", option, status, stdout, stderr)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -18,15 +19,15 @@ func TestKillSession(t *testing.T) {
 	}
 	id := victim.Session().ID.String()
 	status, stdout, _ := cox(cluster, "", "sessions")
-	if row := id + " "; status != exitDone || !strings.Contains(stdout, "\n"+row) || strings.Count(stdout, "\n") != 4 {
+	if row := id + " "; status != command.ExitDone || !strings.Contains(stdout, "\n"+row) || strings.Count(stdout, "\n") != 4 {
 		t.Errorf("sessions: exit status %d, %q", status, stdout)
 	}
 	status, stdout, stderr := cox(cluster, "", "find", "-owner", id)
-	if status != exitDone || stdout != "/e\n" {
+	if status != command.ExitDone || stdout != "/e\n" {
 		t.Errorf("find -owner: exit status %d, %q, %s", status, stdout, stderr)
 	}
 	status, stdout, stderr = cox(cluster, "", "kill-session", id)
-	if status != exitDone || !strings.HasPrefix(stdout, "Killed "+id+"; ") {
+	if status != command.ExitDone || !strings.HasPrefix(stdout, "Killed "+id+"; ") {
 		t.Errorf("kill-session: exit status %d, %q, %s", status, stdout, stderr)
 	}
 	if _, there, err := c.Exists(t.Context(), "/e"); there || err != nil {
@@ -37,7 +38,7 @@ func TestKillSession(t *testing.T) {
 		t.Errorf("its own: %+v", f)
 	}
 	status, _, stderr = cox(cluster, "session\nkill-session "+id+"\n")
-	if status != exitFailed || !strings.HasPrefix(stderr, "cox: line 2: no session: session "+id) {
+	if status != command.ExitFailed || !strings.HasPrefix(stderr, "cox: line 2: no session: session "+id) {
 		t.Errorf("a second time: exit status %d, %q", status, stderr)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -59,7 +60,7 @@ func TestLockIsLostAndTheProgramEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 			status, _ := p.ended()
-			if text := p.stderr.String(); status != exitFailed || !strings.HasPrefix(text, "cox: lost: /locks/a: "+tt.want) {
+			if text := p.stderr.String(); status != command.ExitFailed || !strings.HasPrefix(text, "cox: lost: /locks/a: "+tt.want) {
 				t.Errorf("exit status %d, %q", status, text)
 			}
 			testkit.Eventually(t, "the child is gone", func() bool { return !alive(child) })
@@ -81,7 +82,7 @@ func TestLockIsUncertainAndTheProgramEnds(t *testing.T) {
 	p.next(t) // it was told
 	cluster.ReleaseSession(id)
 	status, _ := p.ended()
-	if text := p.stderr.String(); status != exitFailed || !strings.Contains(text, "cox: lost: /locks/a: the session may have expired") {
+	if text := p.stderr.String(); status != command.ExitFailed || !strings.Contains(text, "cox: lost: /locks/a: the session may have expired") {
 		t.Errorf("exit status %d, %q", status, text)
 	}
 	inLine(t, c, "/locks/a", 0)
@@ -127,7 +128,7 @@ func TestLockUntilInterrupted(t *testing.T) {
 			status int
 			stderr string
 			left   int
-		}{{second, run.SignalStatus + int(s), "cox: interrupted\n", 1}, {first, exitDone, "", 0}} {
+		}{{second, run.SignalStatus + int(s), "cox: interrupted\n", 1}, {first, command.ExitDone, "", 0}} {
 			if err := tt.p.Process.Signal(s); err != nil {
 				t.Fatal(err)
 			}
@@ -179,7 +180,7 @@ func TestWaitWithTimeoutNamesItsLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range []*process{lock, barrier} {
-		if status, rest := p.ended(); status != exitDone || rest != "" {
+		if status, rest := p.ended(); status != command.ExitDone || rest != "" {
 			t.Errorf("exit status %d, %q", status, rest)
 		}
 	}
@@ -248,7 +249,7 @@ func TestStatusWithoutRelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	status, _ := p.ended()
-	if text := p.stderr.String(); status != exitDone || !strings.Contains(text, "cox: /locks/a is not released yet; ") {
+	if text := p.stderr.String(); status != command.ExitDone || !strings.Contains(text, "cox: /locks/a is not released yet; ") {
 		t.Errorf("exit status %d, %q", status, text)
 	}
 }
@@ -260,17 +261,17 @@ func TestLockWithoutQuorum(t *testing.T) {
 	cluster := servertest.Start(t, 3)
 	const limit = 30 * time.Second // far from the minute that a request may take
 	var begin time.Time
-	loseQuorum := func(c *call) error {
+	loseQuorum := func(c *command.Call) error {
 		leader := cluster.Leader()
 		for i := range cluster.Len() {
 			if i != leader {
 				cluster.Stop(i)
 			}
 		}
-		c.markUnanswered()
+		c.MarkUnanswered()
 		begin = time.Now()
 		status, _, stderr := cox(cluster, "", "--timeout", "1m", "lock", "--wait", "100ms", "a", "--", "echo", "never")
-		if took := time.Since(begin); status != exitFailed || took > limit || !strings.HasPrefix(stderr, "cox: no quorum: ") {
+		if took := time.Since(begin); status != command.ExitFailed || took > limit || !strings.HasPrefix(stderr, "cox: no quorum: ") {
 			t.Errorf("exit status %d after %v, %s", status, took, stderr)
 		}
 		return nil

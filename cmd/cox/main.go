@@ -3,8 +3,11 @@ package main
 import (
 	"context"
 	"os"
+
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/verbs"
 )
 
 func main() {
-	os.Exit(runCommandLine(context.Background(), allVerbs(), os.Args, os.Stdin, os.Stdout, os.Stderr))
+	os.Exit(command.Main(context.Background(), verbs.All(), os.Args, os.Stdin, os.Stdout, os.Stderr))
 }

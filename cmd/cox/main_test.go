@@ -14,14 +14,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rogpeppe/go-internal/testscript"
-
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/verbs"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/rogpeppe/go-internal/testscript"
 )
 
 var update = flag.Bool("update", false, "write what the commands print into the golden files")
@@ -135,12 +136,12 @@ func cmpzxid(ts *testscript.TestScript, neg bool, args []string) {
 func TestHelp(t *testing.T) {
 	help := func(topic string) string {
 		var out strings.Builder
-		runCommandLine(t.Context(), allVerbs(), strings.Fields("cox help "+topic), nil, &out, &out)
+		command.Main(t.Context(), verbs.All(), strings.Fields("cox help "+topic), nil, &out, &out)
 		return out.String()
 	}
 	got := help("") + "\n== cox help all\n\n" + help("all")
-	for _, v := range allVerbs() {
-		for _, topic := range append([]*verb{v}, v.subcommands...) {
+	for _, v := range verbs.All() {
+		for _, topic := range append([]*command.Verb{v}, v.Subcommands...) {
 			got += "\n== cox help " + topic.Name + "\n\n" + help(topic.Name)
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/mirrorcmd"
 	"github.com/coxswain-io/coxswain/internal/standby/mirror"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/server"
@@ -98,12 +100,12 @@ func startSecured(t *testing.T) *servertest.Cluster {
 }
 
 // mirroredPair makes to a standby of from, and returns an administrator's client for each.
-func mirroredPair(t *testing.T, from, to *servertest.Cluster) (source, target *client.Client, _ accessMirror) {
+func mirroredPair(t *testing.T, from, to *servertest.Cluster) (source, target *client.Client, _ mirrorcmd.AccessMirror) {
 	m := &mirror.Mirror{Source: rootSide(t, from), Target: rootSide(t, to), Timeout: time.Minute, Notify: func(mirror.Event) {}}
 	if err := m.Reset(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	return rootClient(t, from), rootClient(t, to), accessMirror{&call{ctx: t.Context(), timeout: time.Minute}, m.Notify}
+	return rootClient(t, from), rootClient(t, to), mirrorcmd.AccessMirror{Call: &command.Call{Ctx: t.Context(), Timeout: time.Minute}, Notify: m.Notify}
 }
 
 func rootClient(t *testing.T, cluster *servertest.Cluster) *client.Client {

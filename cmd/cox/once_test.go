@@ -5,6 +5,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -27,7 +28,7 @@ func TestOnceIsTakenOverByOneWaiter(t *testing.T) {
 	cluster.ExpireSession(session)
 	status2, out2 := second.ended()
 	status3, out3 := third.ended()
-	if status2 != exitDone || status3 != exitDone || out2+out3 != "ran\n" {
+	if status2 != command.ExitDone || status3 != command.ExitDone || out2+out3 != "ran\n" {
 		t.Errorf("exit statuses %d and %d, output %q and %q", status2, status3, out2, out3)
 	}
 }
@@ -43,7 +44,7 @@ func TestOnceDoesNotRecordInterruptedRun(t *testing.T) {
 	if status, _ := p.ended(); status != 128+int(syscall.SIGTERM) || !strings.Contains(p.stderr.String(), "not recorded") {
 		t.Errorf("exit status %d, %q", status, p.stderr.String())
 	}
-	if status, out := startShell(t, cluster, "cox once job today -- echo ran").ended(); status != exitDone || out != "ran\n" {
+	if status, out := startShell(t, cluster, "cox once job today -- echo ran").ended(); status != command.ExitDone || out != "ran\n" {
 		t.Errorf("second call: exit status %d, %q", status, out)
 	}
 }

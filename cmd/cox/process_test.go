@@ -12,7 +12,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/verbs"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -20,7 +22,7 @@ import (
 func cox(cluster *servertest.Cluster, input string, args ...string) (status int, stdout, stderr string) {
 	var out, errs strings.Builder
 	all := append([]string{"cox", "-s", strings.Join(cluster.Addrs(), ",")}, args...)
-	status = runCommandLine(context.Background(), allVerbs(), all, strings.NewReader(input), &out, &errs)
+	status = command.Main(context.Background(), verbs.All(), all, strings.NewReader(input), &out, &errs)
 	return status, out.String(), errs.String()
 }
 
@@ -96,7 +98,7 @@ func interrupt(t *testing.T, p *process) {
 	if err := p.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
-	if status, rest := p.ended(); status != exitDone || rest != "" || p.stderr.String() != "" {
+	if status, rest := p.ended(); status != command.ExitDone || rest != "" || p.stderr.String() != "" {
 		t.Errorf("exit status %d, %q, %q", status, rest, p.stderr.String())
 	}
 }
@@ -110,35 +112,35 @@ func alive(pid int) bool {
 }
 
 // coxWith runs a script in this process, in which the command "test" calls run.
-func coxWith(ctx context.Context, cluster *servertest.Cluster, run func(*call) error, script string, options ...string) (status int, stdout, stderr string) {
+func coxWith(ctx context.Context, cluster *servertest.Cluster, run func(*command.Call) error, script string, options ...string) (status int, stdout, stderr string) {
 	var out, errs strings.Builder
-	verbs := append(allVerbs(), &verb{Syntax: parse.Syntax{Name: "test"}, timeoutPerRequest: true, run: run})
+	verbs := append(verbs.All(), &command.Verb{Syntax: parse.Syntax{Name: "test"}, TimeoutPerRequest: true, Run: run})
 	args := append([]string{"cox", "-s", strings.Join(cluster.Addrs(), ",")}, options...)
-	status = runCommandLine(ctx, verbs, args, strings.NewReader(script), &out, &errs)
+	status = command.Main(ctx, verbs, args, strings.NewReader(script), &out, &errs)
 	return status, out.String(), errs.String()
 }
 
 // described returns what cox prints for a command that fails with err.
 func described(cluster *servertest.Cluster, err error) string {
-	_, _, stderr := coxWith(context.Background(), cluster, func(*call) error { return err }, "", "test")
+	_, _, stderr := coxWith(context.Background(), cluster, func(*command.Call) error { return err }, "", "test")
 	return stderr
 }
 
 // withCall calls run as a single command, which must succeed.
-func withCall(t *testing.T, cluster *servertest.Cluster, run func(*call) error, options ...string) {
+func withCall(t *testing.T, cluster *servertest.Cluster, run func(*command.Call) error, options ...string) {
 	t.Helper()
-	if status, _, stderr := coxWith(t.Context(), cluster, run, "", append(options, "test")...); status != exitDone {
+	if status, _, stderr := coxWith(t.Context(), cluster, run, "", append(options, "test")...); status != command.ExitDone {
 		t.Errorf("exit status %d, %s", status, stderr)
 	}
 }
 
 // runnableVerbs returns the commands and subcommands, without those that only group others.
-func runnableVerbs() (all []*verb) {
-	for _, v := range allVerbs() {
-		if v.run != nil {
+func runnableVerbs() (all []*command.Verb) {
+	for _, v := range verbs.All() {
+		if v.Run != nil {
 			all = append(all, v)
 		}
-		all = append(all, v.subcommands...)
+		all = append(all, v.Subcommands...)
 	}
 	return all
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -26,43 +27,43 @@ func TestQuotaCommands(t *testing.T) {
 			t.Errorf("%s: exit status %d\n%s%s, want %d\n%s", strings.Join(args, " "), status, stdout, stderr, wantStatus, output)
 		}
 	}
-	want(exitDone, "No quota applies to /app\n", "listquota", "/app")
-	want(exitUsage, "setquota needs a limit: -n, -b, -N or -B", "setquota", "/app")
-	want(exitUsage, "--hard-nodes takes a positive number, not \"0\"; delquota removes a limit", "setquota", "-N", "0", "/app")
-	want(exitFailed, "only administrators may use it", "setquota", "-N", "5", "/app")
-	want(exitUsage, "only administrators may use", "create", "--parents", "/coxswain/quotas/%2Fapp", "nodes 5 hard")
+	want(command.ExitDone, "No quota applies to /app\n", "listquota", "/app")
+	want(command.ExitUsage, "setquota needs a limit: -n, -b, -N or -B", "setquota", "/app")
+	want(command.ExitUsage, "--hard-nodes takes a positive number, not \"0\"; delquota removes a limit", "setquota", "-N", "0", "/app")
+	want(command.ExitFailed, "only administrators may use it", "setquota", "-N", "5", "/app")
+	want(command.ExitUsage, "only administrators may use", "create", "--parents", "/coxswain/quotas/%2Fapp", "nodes 5 hard")
 
 	t.Setenv("COX_USER", "root")
 	t.Setenv("COX_PASSWORD_FILE", password)
-	want(exitDone, `path  what   used  soft  hard
+	want(command.ExitDone, `path  what   used  soft  hard
 /app  nodes  0     -     2
 /app  bytes  0     5     -
 `, "setquota", "-N", "2", "-b", "5", "/app")
-	want(exitDone, `path  what   used  soft  hard
+	want(command.ExitDone, `path  what   used  soft  hard
 /app  nodes  0     -     2
 /app  bytes  0     5     -
 `, "listquota")
 	t.Setenv("COX_USER", "")
 	t.Setenv("COX_PASSWORD_FILE", "")
-	want(exitDone, "Created /app/x\n", "create", "--parents", "/app/x", "hello!")
-	want(exitFailed, "quota exceeded: /app/y (the quota of /app is 2 nodes; it has 2 and would have 3: delete some, or raise the quota)", "create", "/app/y")
-	want(exitDone, `path  what   used  soft  hard
+	want(command.ExitDone, "Created /app/x\n", "create", "--parents", "/app/x", "hello!")
+	want(command.ExitFailed, "quota exceeded: /app/y (the quota of /app is 2 nodes; it has 2 and would have 3: delete some, or raise the quota)", "create", "/app/y")
+	want(command.ExitDone, `path  what   used  soft  hard
 /app  nodes  2     -     2
 /app  bytes  6     5     -
 `, "listquota", "/app/x")
-	want(exitDone, `{"path":"/app","quotas":[{"path":"/app","nodes":{"soft":0,"hard":2,"used":2},"bytes":{"soft":5,"hard":0,"used":6}}]}
+	want(command.ExitDone, `{"path":"/app","quotas":[{"path":"/app","nodes":{"soft":0,"hard":2,"used":2},"bytes":{"soft":5,"hard":0,"used":6}}]}
 `, "listquota", "--json", "/app")
-	want(exitFailed, "only administrators may use it", "delquota", "/app")
-	want(exitDone, "path  what   used  soft  hard\n/app  nodes  2     -     2\n/app  bytes  6     5     -\n", "listquota")
+	want(command.ExitFailed, "only administrators may use it", "delquota", "/app")
+	want(command.ExitDone, "path  what   used  soft  hard\n/app  nodes  2     -     2\n/app  bytes  6     5     -\n", "listquota")
 
 	t.Setenv("COX_USER", "root")
 	t.Setenv("COX_PASSWORD_FILE", password)
-	want(exitDone, `path  what   used  soft  hard
+	want(command.ExitDone, `path  what   used  soft  hard
 /app  nodes  2     -     -
 /app  bytes  6     5     -
 `, "delquota", "-N", "/app")
-	want(exitDone, "No quota applies to /app\n", "delquota", "/app")
-	want(exitDone, "There are no quotas\n", "listquota")
+	want(command.ExitDone, "No quota applies to /app\n", "delquota", "/app")
+	want(command.ExitDone, "There are no quotas\n", "listquota")
 }
 
 func TestQuotaCommandsWithoutUsers(t *testing.T) {
@@ -71,13 +72,13 @@ func TestQuotaCommandsWithoutUsers(t *testing.T) {
 		command string
 		status  int
 	}{
-		{"setquota -N 1 /app", exitDone},
-		{"setquota -B 100 /app", exitDone},
-		{"create /app", exitDone},
-		{"create /app/x", exitFailed},
-		{"delquota /app", exitDone},
-		{"create /app/x", exitDone},
-		{"role set app r /app", exitFailed},
+		{"setquota -N 1 /app", command.ExitDone},
+		{"setquota -B 100 /app", command.ExitDone},
+		{"create /app", command.ExitDone},
+		{"create /app/x", command.ExitFailed},
+		{"delquota /app", command.ExitDone},
+		{"create /app/x", command.ExitDone},
+		{"role set app r /app", command.ExitFailed},
 	} {
 		if status, stdout, stderr := cox(cluster, "", strings.Fields(step.command)...); status != step.status {
 			t.Errorf("%s: exit status %d, want %d\n%s%s", step.command, status, step.status, stdout, stderr)

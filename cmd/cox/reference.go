@@ -3,35 +3,8 @@
 package main
 
 import (
-	"strings"
-
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/internal/frontend/reference"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/verbs"
 )
 
-func init() {
-	var commands []reference.Command
-	for _, v := range withSubcommands(allVerbs()) {
-		name := "cox " + v.Name
-		c := reference.Command{
-			Name: name, Summary: v.summary, Usage: name + " [OPTIONS]" + strings.TrimPrefix(v.Usage(), v.Name), Text: v.details,
-			Options: describeOptions(v.documentedOptions()),
-		}
-		if len(v.aliases) > 0 {
-			c.Text += "\n\nAlso called: " + strings.Join(v.aliases, ", ")
-		}
-		commands = append(commands, c)
-	}
-	reference.PrintAndExit(reference.Command{
-		Name: "cox", Summary: "command-line client for coxswain", Usage: "cox [OPTIONS] [COMMAND …]",
-		Text:    introduction + commonRules + "\nThe global options below come before the command.",
-		Options: describeOptions(globalOptions),
-	}, commands)
-}
-
-func describeOptions(options []parse.Option) (all []reference.Option) {
-	for _, o := range options {
-		all = append(all, reference.Option{Syntax: strings.TrimSpace(optionSyntax(o)), Help: o.Help})
-	}
-	return all
-}
+func init() { command.PrintReference(verbs.All()) }

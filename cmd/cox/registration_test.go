@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
@@ -62,7 +63,7 @@ func TestMemberJoinsAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	event("Left     a  session ")
-	if status, _ := p.ended(); status != exitFailed || !strings.Contains(p.stderr.String(), "cox: lost: /groups/web/a: ") {
+	if status, _ := p.ended(); status != command.ExitFailed || !strings.Contains(p.stderr.String(), "cox: lost: /groups/web/a: ") {
 		t.Errorf("exit status %d, %q", status, p.stderr.String())
 	}
 	interrupt(t, watch)

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/verbs"
 	"github.com/coxswain-io/coxswain/internal/test/support/decoy"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
@@ -143,17 +145,17 @@ func (step walkStep) run(t *testing.T, c *decoy.Cluster, token string, options .
 	variables := strings.NewReplacer("$EXPORT", export, "$SERVERS", c.Addrs()[0], "$INSIDE", c.InsideSession.String(), "$OUTSIDE", c.OutsideSession.String())
 	script := variables.Replace(step.script)
 	args := slices.Concat([]string{"cox", "-s", c.Addrs()[0], "--token-file", tokenFile, "--timeout", "30s"}, options)
-	status := exitDone
+	status := command.ExitDone
 	if step.traits&follows == 0 {
-		status = runCommandLine(ctx, allVerbs(), args, strings.NewReader(script), out, out)
+		status = command.Main(ctx, verbs.All(), args, strings.NewReader(script), out, out)
 	} else { // an interrupted script fails, so use single commands
 		for line := range strings.Lines(script) {
-			if status == exitDone {
-				status = runCommandLine(ctx, allVerbs(), slices.Concat(args, strings.Fields(line)), strings.NewReader(""), out, out)
+			if status == command.ExitDone {
+				status = command.Main(ctx, verbs.All(), slices.Concat(args, strings.Fields(line)), strings.NewReader(""), out, out)
 			}
 		}
 	}
-	if status != exitDone {
+	if status != command.ExitDone {
 		return out.text.String(), fmt.Errorf("exit status %d", status)
 	}
 	return out.text.String(), nil

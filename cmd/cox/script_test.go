@@ -7,6 +7,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -40,7 +41,7 @@ func TestUTF16WithoutMarkIsRejected(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	for _, args := range [][]string{nil, {"multi"}, {"import", "-"}} {
-		if status, _, stderr := cox(cluster, "l\x00s\x00\n\x00", args...); status == exitDone || !strings.Contains(stderr, "save the file as UTF-8") {
+		if status, _, stderr := cox(cluster, "l\x00s\x00\n\x00", args...); status == command.ExitDone || !strings.Contains(stderr, "save the file as UTF-8") {
 			t.Errorf("cox %v: exit status %d, %s", args, status, stderr)
 		}
 	}
@@ -51,12 +52,12 @@ func TestSavedByAnyEditor(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	for form, script := range saved("create /a \"Größe 1\"\nget /a\ndelete /a\n") {
-		if status, stdout, stderr := cox(cluster, script); status != exitDone || stdout != "Created /a\nGröße 1\n" {
+		if status, stdout, stderr := cox(cluster, script); status != command.ExitDone || stdout != "Created /a\nGröße 1\n" {
 			t.Errorf("a script, %s: exit status %d, %q, %s", form, status, stdout, stderr)
 		}
 	}
 	for form, operations := range saved("create /a \"Größe 1\"\nget /a\ndelete /a\n") {
-		if status, stdout, stderr := cox(cluster, operations, "multi"); status != exitDone || !strings.HasSuffix(stdout, "= Größe 1\nDeleted /a\n") {
+		if status, stdout, stderr := cox(cluster, operations, "multi"); status != command.ExitDone || !strings.HasSuffix(stdout, "= Größe 1\nDeleted /a\n") {
 			t.Errorf("a multi, %s: exit status %d, %q, %s", form, status, stdout, stderr)
 		}
 	}
@@ -65,16 +66,16 @@ func TestSavedByAnyEditor(t *testing.T) {
 		if err := os.WriteFile(file, []byte(value), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if status, _, stderr := cox(cluster, "", "config", "set", "limits", "--data-file", file); status != exitDone {
+		if status, _, stderr := cox(cluster, "", "config", "set", "limits", "--data-file", file); status != command.ExitDone {
 			t.Errorf("a value, %s: exit status %d, %s", form, status, stderr)
 		}
 		if _, stdout, stderr := cox(cluster, "", "config", "get", "limits"); strings.Join(strings.Fields(stdout), "") != `{"size":"Größe"}` {
 			t.Errorf("a value, %s, is %q, %s", form, stdout, stderr)
 		}
-		if status, _, stderr := cox(cluster, "", "create", "--if-absent", "/raw", "--data-file", file); status != exitDone {
+		if status, _, stderr := cox(cluster, "", "create", "--if-absent", "/raw", "--data-file", file); status != command.ExitDone {
 			t.Fatal(stderr)
 		}
-		if status, _, stderr := cox(cluster, "", "set", "/raw", "--data-file", file); status != exitDone {
+		if status, _, stderr := cox(cluster, "", "set", "/raw", "--data-file", file); status != command.ExitDone {
 			t.Fatal(stderr)
 		}
 		if _, stdout, _ := cox(cluster, "", "get", "/raw"); stdout != value {
@@ -108,7 +109,7 @@ func TestSavedWrongly(t *testing.T) {
 		{"", []string{"config", "set", "limits", "-"}, "the value is empty"},
 	} {
 		status, _, stderr := cox(cluster, tt.input, tt.args...)
-		if want := exitUsage; status != want && (tt.args != nil || status != exitFailed) || !strings.Contains(stderr, tt.want) {
+		if want := command.ExitUsage; status != want && (tt.args != nil || status != command.ExitFailed) || !strings.Contains(stderr, tt.want) {
 			t.Errorf("%q %q: exit status %d, %s; want %s", tt.args, tt.input, status, stderr, tt.want)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -16,14 +16,14 @@ func TestSharedSessionInTurn(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
 	file := filepath.Join(t.TempDir(), "session")
-	if status, _, stderr := cox(cluster, "", "--session-file", file, "session", "create", "--ttl", "1m"); status != exitDone {
+	if status, _, stderr := cox(cluster, "", "--session-file", file, "session", "create", "--ttl", "1m"); status != command.ExitDone {
 		t.Fatal(stderr)
 	}
 	const commands = 8
 	var all sync.WaitGroup
 	for range commands {
 		all.Go(func() {
-			if status, _, stderr := cox(cluster, "", "--session-file", file, "--timeout", "1m", "create", "-es", "/n-"); status != exitDone {
+			if status, _, stderr := cox(cluster, "", "--session-file", file, "--timeout", "1m", "create", "-es", "/n-"); status != command.ExitDone {
 				t.Error(stderr)
 			}
 		})
@@ -48,50 +48,25 @@ func TestSharedSessionAfterKill(t *testing.T) {
 		status, _, stderr := cox(cluster, "", append([]string{"--session-file", file}, args...)...)
 		return status, stderr
 	}
-	if status, stderr := run("session", "create"); status != exitDone {
+	if status, stderr := run("session", "create"); status != command.ExitDone {
 		t.Fatal(stderr)
 	}
 	old, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if status, stderr := run("create", "/killed"); status != exitDone {
+	if status, stderr := run("create", "/killed"); status != command.ExitDone {
 		t.Fatal(stderr)
 	}
 	if err := os.WriteFile(file, old, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if status, stderr := run("create", "/next"); status != exitFailed || !strings.HasPrefix(stderr, "cox: session expired: ") {
+	if status, stderr := run("create", "/next"); status != command.ExitFailed || !strings.HasPrefix(stderr, "cox: session expired: ") {
 		t.Errorf("exit status %d, %s", status, stderr)
 	}
-	if status, stderr := run("session", "create"); status != exitDone {
+	if status, stderr := run("session", "create"); status != command.ExitDone {
 		t.Errorf("another session cannot be created: %s", stderr)
 	}
-}
-
-// While a command waits for its turn, the one before may end the session and remove its file. A session in a file without a name would be lost.
-func TestSharedSessionIsInTheFileOfItsName(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		path := filepath.Join(t.TempDir(), "session")
-		ends, creates := sharedSession{path: path, create: true}, sharedSession{path: path, create: true}
-		if err := ends.lock(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		locked := make(chan error, 1)
-		go func() { locked <- creates.lock(t.Context()) }()
-		synctest.Wait()
-		if err := os.Remove(path); err != nil {
-			t.Fatal(err)
-		}
-		ends.unlock()
-		if err := <-locked; err != nil {
-			t.Fatal(err)
-		}
-		defer creates.unlock()
-		if !creates.inPlace(creates.file) {
-			t.Error("the file that is locked is not there any more")
-		}
-	})
 }
 
 func TestSharedSessionSurvivesKilledCommand(t *testing.T) {
@@ -100,7 +75,7 @@ func TestSharedSessionSurvivesKilledCommand(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "session")
 	run := func(args ...string) {
 		t.Helper()
-		if status, _, stderr := cox(cluster, "", append([]string{"--session-file", file}, args...)...); status != exitDone {
+		if status, _, stderr := cox(cluster, "", append([]string{"--session-file", file}, args...)...); status != command.ExitDone {
 			t.Fatalf("%v: exit status %d, %s", args, status, stderr)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/endpoint"
 	"github.com/coxswain-io/coxswain/internal/core/migration"
 	"github.com/coxswain-io/coxswain/internal/network/reach"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
@@ -60,7 +61,7 @@ func TestMemberDiagnosesASessionLimit(t *testing.T) {
 	defer cancel()
 	member = reach.WithTrace(member, reach.Trace{Failed: func(error) { cancel() }})
 	_, err = client.Dial(member, client.Config{Servers: cluster.Addrs(), Token: token})
-	if f := described(cluster, &openError{cause: err, reached: true}); !strings.Contains(f, "sessions --level stale") {
+	if f := described(cluster, &endpoint.OpenError{Cause: err, Reached: true}); !strings.Contains(f, "sessions --level stale") {
 		t.Errorf("the rejection is described as %+v", f)
 	}
 	if status, out := start(t, cluster, "--token-file", tokenFile, "-n", "pay", "sessions", "--level", "stale").ended(); status != 0 || !strings.Contains(out, "leaker") {

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/verbs"
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
@@ -22,8 +24,8 @@ import (
 // scenario in which TestSubcommandOptionsHaveEffects sees the effect.
 func TestSubcommandOptions(t *testing.T) {
 	servers, rejected, effective := ports.Refusing(t, 1)[0], 0, 0
-	for _, v := range allVerbs() {
-		for _, sub := range v.subcommands {
+	for _, v := range verbs.All() {
+		for _, sub := range v.Subcommands {
 			for _, o := range v.Union().Options {
 				if slices.ContainsFunc(sub.Options, func(own parse.Option) bool { return own.Long == o.Long }) {
 					if o.Long == "from-insecure-login" { // it has no effect on loopback
@@ -39,8 +41,8 @@ func TestSubcommandOptions(t *testing.T) {
 				option, name := strings.Fields("--"+o.Long+" "+o.Value), strings.Fields(sub.Name)[1:]
 				for _, words := range [][]string{slices.Concat(option, name), slices.Concat(name, option)} {
 					var out strings.Builder
-					status := runCommandLine(context.Background(), allVerbs(), slices.Concat([]string{"cox", "-s", servers, v.Name}, words), nil, &out, &out)
-					if status != exitUsage || !strings.Contains(out.String(), "--"+o.Long+" applies only to "+v.Name) {
+					status := command.Main(context.Background(), verbs.All(), slices.Concat([]string{"cox", "-s", servers, v.Name}, words), nil, &out, &out)
+					if status != command.ExitUsage || !strings.Contains(out.String(), "--"+o.Long+" applies only to "+v.Name) {
 						t.Errorf("%s %s: exit status %d, %s", v.Name, words, status, &out)
 					}
 				}

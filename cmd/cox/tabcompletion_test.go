@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/verbs"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -64,7 +66,7 @@ func testComplete(t *testing.T) {
 		{"get -- /appl", "get -- ", []string{"/apple "}},
 	}
 	for _, tt := range tests {
-		head, got, tail := completeLine(allVerbs(), c, tt.line+" rest", len([]rune(tt.line)))
+		head, got, tail := command.Complete(verbs.All(), c, tt.line+" rest", len([]rune(tt.line)))
 		if head != tt.head || !slices.Equal(got, tt.want) || tail != " rest" {
 			t.Errorf("%q: %q, %q, %q; want %q, %q", tt.line, head, got, tail, tt.head, tt.want)
 		}

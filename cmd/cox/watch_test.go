@@ -10,11 +10,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/verbs"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -48,7 +46,7 @@ func TestWatchContinues(t *testing.T) {
 	if err := p.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
-	if status, rest := p.ended(); status != exitDone || rest != "" {
+	if status, rest := p.ended(); status != command.ExitDone || rest != "" {
 		t.Errorf("exit status %d, %q", status, rest)
 	}
 	if text := p.stderr.String(); !strings.Contains(text, "cox: session ended; the watch continues in a new one\n") {
@@ -71,7 +69,7 @@ func TestWatchProgramInterrupted(t *testing.T) {
 	if err := p.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
-	if status, rest := p.ended(); status != exitDone || rest != "" || p.stderr.String() != "" {
+	if status, rest := p.ended(); status != command.ExitDone || rest != "" || p.stderr.String() != "" {
 		t.Errorf("exit status %d, %q, %q", status, rest, p.stderr.String())
 	}
 }
@@ -97,28 +95,6 @@ func TestWatchProgramNeedsNoReadForChildren(t *testing.T) {
 	p.expects(t, "ChildrenChanged of /a")
 }
 
-func TestPersistPausesAndHandlesEachNodeOnce(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		var handled string
-		handle := oncePerNode(func(e client.Entry) error {
-			handled += e.Path
-			return nil
-		})
-		paths, failures := []string{"/a", "/b", "/c"}, []error{client.ErrSessionExpired, context.DeadlineExceeded, nil}
-		begun, attempts := time.Now(), 0
-		err := persist(t.Context(), func() error {
-			attempts++
-			for _, path := range paths[:attempts] {
-				_ = handle(client.Entry{Path: path})
-			}
-			return failures[attempts-1]
-		})
-		if paused := time.Since(begun); err != nil || handled != "/a/b/c" || paused != 2*persistPause {
-			t.Errorf("handled %s with pauses of %v: %v", handled, paused, err)
-		}
-	})
-}
-
 // fifo makes a pipe to which nobody writes.
 func fifo(t *testing.T, path string) string {
 	t.Helper()
@@ -126,28 +102,6 @@ func fifo(t *testing.T, path string) string {
 		t.Skipf("no named pipes here: %v, %s", err, out)
 	}
 	return path
-}
-
-// A gap is printed like an event.
-func TestGap(t *testing.T) {
-	gap := client.Event{Type: client.EventGap, Path: "/a", From: 0x10, Zxid: 0x1f}
-	for _, tt := range []struct {
-		bare, json bool
-		want       string
-	}{
-		{false, false, "WATCHER:: Gap /a (zxid 0x1f): what has happened since 0x10 is not known, read again\n"},
-		{true, false, "Gap              0x1f  /a: what has happened since 0x10 is not known, read again\n"},
-		{true, true, `{"event":{"type":"Gap","path":"/a","zxid":"0x1f","from":"0x10"}}` + "\n"},
-	} {
-		var b strings.Builder
-		o := render.New(&b, io.Discard)
-		o.JSON = tt.json
-		r := newEventRecord(gap, true)
-		r.bare = tt.bare
-		if err := o.Print(r); err != nil || b.String() != tt.want {
-			t.Errorf("%q, %v; want %q", b.String(), err, tt.want)
-		}
-	}
 }
 
 // A single command with -w prints the answer, waits for the event and ends.
@@ -161,7 +115,7 @@ func TestOneShotWatch(t *testing.T) {
 	out, in := io.Pipe()
 	status := make(chan int)
 	go func() {
-		s := runCommandLine(context.Background(), allVerbs(), []string{"cox", "-s", cluster.Addrs()[0], "get", "-w", "/a"}, strings.NewReader(""), in, io.Discard)
+		s := command.Main(context.Background(), verbs.All(), []string{"cox", "-s", cluster.Addrs()[0], "get", "-w", "/a"}, strings.NewReader(""), in, io.Discard)
 		in.Close()
 		status <- s
 	}()
@@ -179,7 +133,7 @@ func TestOneShotWatch(t *testing.T) {
 	if lines.Scan() {
 		t.Errorf("there is a third line %q", lines.Text())
 	}
-	if s := <-status; s != exitDone {
+	if s := <-status; s != command.ExitDone {
 		t.Errorf("exit status %d", s)
 	}
 }
@@ -193,7 +147,7 @@ func TestScriptRelaysEvents(t *testing.T) {
 	output, out := io.Pipe()
 	status := make(chan int)
 	go func() {
-		s := runCommandLine(context.Background(), allVerbs(), []string{"cox", "-s", cluster.Addrs()[0]}, script, out, io.Discard)
+		s := command.Main(context.Background(), verbs.All(), []string{"cox", "-s", cluster.Addrs()[0]}, script, out, io.Discard)
 		out.Close()
 		status <- s
 	}()
@@ -211,7 +165,7 @@ func TestScriptRelaysEvents(t *testing.T) {
 		t.Errorf("the second line is %q", lines.Text())
 	}
 	input.Close()
-	if s := <-status; s != exitDone {
+	if s := <-status; s != command.ExitDone {
 		t.Errorf("exit status %d", s)
 	}
 }
@@ -228,7 +182,7 @@ func TestManyEventsBeforeTheAnswer(t *testing.T) {
 	script += "end\nls /w\n"
 	status, stdout, stderr := cox(cluster, script)
 	lines := strings.Split(strings.TrimSuffix(stdout, "\n"), "\n")
-	if status != exitDone || len(lines) < 1+nodes {
+	if status != command.ExitDone || len(lines) < 1+nodes {
 		t.Fatalf("exit status %d, %d lines, %s", status, len(lines), stderr)
 	}
 	for i, line := range lines[1 : 1+nodes] {
@@ -252,7 +206,7 @@ func TestAddWatchReplaces(t *testing.T) {
 			events = append(events, strings.SplitN(event, " (", 2)[0])
 		}
 	}
-	if got := strings.Join(events, ", "); status != exitDone || got != "ChildrenChanged /w, DataChanged /w/a" {
+	if got := strings.Join(events, ", "); status != command.ExitDone || got != "ChildrenChanged /w, DataChanged /w/a" {
 		t.Errorf("exit status %d, %s, %s", status, got, stderr)
 	}
 }

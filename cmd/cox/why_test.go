@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -36,7 +37,7 @@ func TestWhyReportsDeadlocks(t *testing.T) {
 		"DEADLOCK: 2 sessions wait for each other:\n",
 		clients[0].Session().ID.String(), "/locks/a: a lock, held, 1 waiting\n",
 	} {
-		if status != exitDone || !strings.Contains(stdout, want) {
+		if status != command.ExitDone || !strings.Contains(stdout, want) {
 			t.Errorf("exit status %d, %s, %s: no %s", status, stdout, stderr, want)
 		}
 	}

@@ -7,7 +7,7 @@ var identityBugs = []Bug{
 	{
 		Name:   "command-ignores-namespace",
 		Breaks: "cox --namespace confines a command: role set grants its paths in the whole cluster",
-		Edits:  []overlay.Replacement{edit("cmd/cox/role.go", "c.shell.wholePath(g.Pattern)", "g.Pattern")},
+		Edits:  []overlay.Replacement{edit("cmd/cox/internal/accesscmd/role.go", "c.Endpoint().WholePath(g.Pattern)", "g.Pattern")},
 		Suite:  Suite{Package: "./cmd/cox", Run: "^TestEveryCommandHonoursOrRejectsNamespace$", Words: `escaped the namespace`},
 	},
 	{

@@ -54,7 +54,8 @@ var (
 	By    = Setting("", "by", "NUMBER", "add this number, which may be negative (default 1)")
 	Stat  = Flag("s", "stat", "also print the stat")
 	Watch = Flag("w", "watch", "set a one-shot watch; a single command waits until it fires or an explicit --timeout expires")
-	// Users is off by default unless stdout is a terminal, because scripts depend on the other columns.
+	// Users is off by default unless stdout is a terminal, because scripts depend on the other
+	// columns.
 	Users    = Flag("", "users", "add a user column (default on a terminal)")
 	DataFile = Setting("", "data-file", "FILE", "read the data from FILE (not in the shell or a script)")
 )

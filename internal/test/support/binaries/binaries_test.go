@@ -72,7 +72,7 @@ func TestBuildRecordsSources(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{"go.mod", "cmd/coxswain", "cmd/cox/create.go", "znode/apply.go", "base/buildinfo/version.txt"} {
+	for _, path := range []string{"go.mod", "cmd/coxswain", "cmd/cox/internal/nodecmd/create.go", "znode/apply.go", "base/buildinfo/version.txt"} {
 		if !strings.Contains(string(recorded), "../"+path+"\n") {
 			t.Errorf("the cache key does not include %s", path)
 		}

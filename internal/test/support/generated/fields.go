@@ -38,7 +38,7 @@ func (s *Source) Structs(importPath string) map[string]*ast.StructType {
 	if structs, ok := s.packages[importPath]; ok {
 		return structs
 	}
-	dir := filepath.Join(s.root, strings.TrimPrefix(importPath, "github.com/coxswain-io/coxswain"))
+	dir := filepath.Join(s.root, strings.TrimPrefix(strings.TrimSuffix(importPath, "_test"), "github.com/coxswain-io/coxswain"))
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		s.t.Fatal(err)

@@ -1,0 +1,67 @@
+package queuecmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/holdcmd"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
+	"github.com/coxswain-io/coxswain/recipes"
+)
+
+// programsMax limits --concurrency. Each running program occupies a thread.
+const programsMax = 1000
+
+// work runs the program for each job of the queue at path, until cox is interrupted.
+func work(c *command.Call, path string) error {
+	policy, policyErr := parseFailurePolicy(c, path)
+	concurrency, concurrencyErr := c.Number(concurrencyOption.Long, programsMax, 1)
+	stopTimeout, _, stopErr := c.Duration(stopTimeoutOption.Long)
+	switch err := cmp.Or(policyErr, concurrencyErr, stopErr); {
+	case err != nil:
+		return err
+	case c.Program == nil:
+		return c.Misuse("queue work needs a program after --")
+	}
+	policy.Concurrency, policy.StopTimeout = concurrency, stopTimeout
+	c.RenewSession()
+	cl, program, err := holdcmd.Holder(c, c.Ctx)
+	if err != nil {
+		return err
+	}
+	if c.Out.JSON {
+		slog.SetDefault(slog.New(slog.NewJSONHandler(c.Out.Stderr, nil)))
+	}
+	taking, stop := context.WithCancelCause(c.Ctx)
+	defer stop(nil)
+	// Consume does not wait for handlers that it has canceled, but their programs must not outlive cox.
+	var running sync.RWMutex
+	defer running.Lock()
+	err = recipes.NewQueue(cl, path).Consume(taking, func(ctx context.Context, job *recipes.Delivery) error {
+		running.RLock()
+		defer running.RUnlock()
+		own := *program
+		own.Stdin = bytes.NewReader(job.Data())
+		exit, err := c.RunSession(cl).HoldJob(job).Run(ctx, &own, jobVariables(job))
+		if _, unstartable := errors.AsType[*run.StartError](err); unstartable {
+			stop(err) // every job would fail
+			return job.Postpone(ctx, 0)
+		}
+		if err != nil || ctx.Err() != nil {
+			return cmp.Or(err, ctx.Err())
+		}
+		if ended, err := endByStatus(c, ctx, job, exit, policy); ended {
+			return err
+		}
+		return programError(c, exit)
+	}, policy.WorkerOptions)
+	if cause, ok := errors.AsType[*run.StartError](context.Cause(taking)); ok {
+		return cause
+	}
+	return err
+}

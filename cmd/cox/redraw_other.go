@@ -1,9 +1,0 @@
-//go:build !unix
-
-package main
-
-// redraw does nothing, because this system has no SIGWINCH. The editor redraws at the next key.
-func redraw() {}
-
-// giveColumns does nothing, because terminals on this platform always report their width.
-func giveColumns() {}
