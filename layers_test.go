@@ -87,6 +87,21 @@ func TestImportsPointDownwards(t *testing.T) {
 	}
 }
 
+// sharedVerbs lists the only imports between the groups of cox's verbs.
+var sharedVerbs = map[string]string{"queuecmd": "holdcmd", "servicecmd": "holdcmd", "accesscmd": "mirrorcmd"}
+
+func TestCoxVerbGroupsAreIndependent(t *testing.T) {
+	isGroup := func(dir string) bool { return within(dir, "cmd/cox/internal") && strings.HasSuffix(dir, "cmd") }
+	for dir, p := range packages(t) {
+		for _, imported := range p.Imports {
+			imported = strings.TrimPrefix(imported, modulePrefix)
+			if isGroup(dir) && isGroup(imported) && sharedVerbs[filepath.Base(dir)] != filepath.Base(imported) {
+				t.Errorf("%s imports %s; move what they share to a package below both", dir, imported)
+			}
+		}
+	}
+}
+
 // comparesLevel matches a comparison of a feature level with a number.
 var comparesLevel = regexp.MustCompile(`\b(\w*\.)?[lL]evel(\(\))? *([<>]=?|[=!]=) *([2-9]|1[0-4])\b`)
 
@@ -146,7 +161,7 @@ var onlyIn = map[string][]string{
 	"github.com/lni/vfs":        {"internal/consensus", "internal/test/support/nosync", "internal/test/support/simdisk"},
 	"github.com/jcmturner":      {"internal/ports/zookeeper/sasl/kerberos"},
 	"github.com/miekg/dns":      {"internal/ports/nameserver"},
-	"github.com/peterh/liner":   {"cmd/cox"},
+	"github.com/peterh/liner":   {"cmd/cox/internal/command"},
 	"go.etcd.io":                {"internal/ports/etcd", "cmd/coxswain/internal/etcdimport", "internal/test"},
 	"google.golang.org/grpc":    {"internal/ports/etcd", "cmd/coxswain/internal/etcdimport", "recipes/grpcresolver", "internal/test"},
 	"go.yaml.in/yaml/v3":        {"cmd/coxswain"},

@@ -8,8 +8,25 @@
 //	    └────────────── events of watches ────────────▶ package render ──▶ stdout, stderr
 //
 // Each command, called a verb in the code, has a file that contains its syntax, help,
-// implementation and output format. "cox help" lists the verbs and "cox help COMMAND" explains one;
-// testdata/help.txt contains all of that text.
+// implementation and output format. A subcommand is a verb too, with its own options and help.
+// "cox help" lists the verbs and "cox help COMMAND" explains one; testdata/help.txt contains all of
+// that text.
+//
+// # Packages
+//
+// A package below internal imports only those on later lines:
+//
+//	verbs                             the table of all verbs
+//	accesscmd, queuecmd, servicecmd   groups of verbs that build on mirrorcmd or holdcmd
+//	exportcmd, holdcmd, mirrorcmd,    the other groups
+//	nodecmd, statuscmd, watchcmd
+//	bulk                              subtree walks and batched writes
+//	command                           Verb, Call, the shell, help and completion
+//	endpoint, watchset                a cluster's address and login; the session's watches
+//	export, parse, paste, render, run libraries, which may import each other
+//
+// Tests that need a cluster are in this package, because each test binary that contains the server
+// takes seconds to link.
 //
 // # Invariants
 //

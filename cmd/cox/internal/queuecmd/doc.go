@@ -1,0 +1,2 @@
+// Package queuecmd defines the verb queue.
+package queuecmd

@@ -1,0 +1,2 @@
+// Package servicecmd defines the verbs service, group and config.
+package servicecmd

@@ -1,0 +1,2 @@
+// Package watchcmd defines the verbs watch, addWatch, removewatches and printwatches.
+package watchcmd
