@@ -130,7 +130,11 @@ func (s *site) dial(i int) *client.Client {
 	s.Helper()
 	ctx, cancel := context.WithTimeout(s.Context(), time.Minute)
 	defer cancel()
-	c, err := client.Dial(ctx, client.Config{Servers: s.cluster.Addrs()[i : i+1], SessionTimeout: time.Minute})
+	config := client.Config{Servers: s.cluster.Addrs()[i : i+1], SessionTimeout: time.Minute}
+	if !s.anonymous {
+		config.User, config.Password = "root", client.NewSecret("test-password")
+	}
+	c, err := client.Dial(ctx, config)
 	if err != nil {
 		s.Fatalf("%v\n%s", err, s.cluster.LogTail(i))
 	}
@@ -204,7 +208,7 @@ type origin int
 const (
 	directory origin = iota // keeps everything
 	copied                  // a backup or standby, which has no claims
-	exported                // has no claims, and no record of interrupted attempts
+	exported                // has no claims, and in format 1 no record of interrupted attempts
 )
 
 // checkJobs takes every recorded job, and checks its order, ID and attempt.
@@ -219,7 +223,7 @@ func (s *site) checkJobs(from origin) {
 		if err != nil {
 			s.Fatalf("taking the job %q: %v", data, err)
 		}
-		if from == exported && name != "retried" { // a retried job has its attempts in its name
+		if from == exported && s.level < rulesLevel && name != "retried" { // a retried job has its attempts in its name
 			attempt = 1
 		}
 		if string(job.Data()) != data || job.ID() != jobs.IDs[data] || job.Attempt() != attempt {

@@ -8,6 +8,8 @@
 //	server-N.zip    three killed servers without a snapshot, with jobs in every state
 //	jobs.backup     their backup; jobs.jsonl is their export, and jobs.json lists the jobs
 //	standby.zip     a killed standby of their queues
+//	rules.zip       a server with job keys, a schedule and key grants, killed during a large write
+//	rules*          its backup, export and standby, and the IDs of its jobs
 //
 // Directories and backups are checked at the level to which a server raises them by itself, and
 // again after a raise to the newest level and a restart.

@@ -39,13 +39,16 @@ func openFiles(t *testing.T, r release) {
 		s := newSite(t, r)
 		s.start()
 		s.checkLevel(0, newestLevel)
+		if r.level >= rulesLevel { // its export says that the source required logins
+			s.run("cox access required")
+		}
 		s.run("cox import $TESTDATA/export.jsonl")
 		s.checkExport()
 	})
 }
 
 func (s *site) checkExport() {
-	got, want := asFormat1(s.run("cox export /app")), s.load("export.jsonl")
+	got, want := s.asReleased(s.run("cox export /app")), s.load("export.jsonl")
 	if !slices.EqualFunc(strings.Split(got, "\n"), strings.Split(want, "\n"), compatibleLine) {
 		s.Errorf("export:\n%s\nreleased:\n%s", got, want)
 	}

@@ -33,11 +33,11 @@ type release struct {
 
 var releases = []release{
 	{"7b3f4b7", 1}, {"92e22f8", 6}, {"921a926", 8}, {"50da10d9", 10}, {"1e8661df", 11},
-	{"f9c47857", 12}, {"ea541d90", 13}, {"32cbf8ac", 13}, {"1f30cb1d", 14}, {"ba58d571", 15},
+	{"f9c47857", 12}, {"ea541d90", 13}, {"32cbf8ac", 13}, {"1f30cb1d", 14}, {"ba58d571", 15}, {"f166a67a", 16},
 }
 
 // The levels at which this source serves. Older data is raised to floorLevel.
-const floorLevel, newestLevel = 15, 16
+const floorLevel, newestLevel = 16, 17
 
 // The level of the first release that had each feature.
 const (
@@ -46,6 +46,7 @@ const (
 	delayLevel       = 12 // delayed and retried jobs
 	failedQueueLevel = 14
 	rehearsalLevel   = 16 // cox mirror promote --rehearsal
+	rulesLevel       = 16 // job keys, schedules, key grants, large writes in parts, and export format 2
 )
 
 func eachRelease(t *testing.T, releases []release, test func(*testing.T, release)) {

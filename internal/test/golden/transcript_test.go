@@ -42,30 +42,27 @@ func checkInterfaces(t *testing.T, r release) {
 // dnsRole is the role that the raise to level 16 adds to a cluster that requires logins.
 const dnsRole = `{"role":"coxswain.dns","grants":["r /services"]},`
 
-// lastingIDs adapts the result of a move by 0.10.0, which gave the job a new ID in each queue.
-var lastingIDs = strings.NewReplacer(
-	`{"id":"/queues/failed/items/000-NUMBER","new_id":"/queues/other/items/000-NUMBER"}`,
-	`{"id":"/queues/text/items/000-NUMBER","new_id":"/queues/text/items/000-NUMBER"}`,
-)
-
 // exportRecord matches the lines that an export in format 2 has besides its header and nodes.
 var exportRecord = regexp.MustCompile(`(?m)^\{"(namespace|quota|end)":\{.*\n`)
 
-// asFormat1 converts an export to the format of release 0.10.0, apart from additional fields. It
-// returns other text unchanged.
-func asFormat1(text string) string {
+// asReleased removes from today's output what an older release's lacks: [dnsRole], and the lines
+// of export format 2.
+func (r release) asReleased(text string) string {
+	if r.level >= rulesLevel {
+		return text
+	}
 	if rest, ok := strings.CutPrefix(text, `{"coxswain_export":2,`); ok {
 		return `{"coxswain_export":1,` + exportRecord.ReplaceAllString(rest, "")
 	}
-	return text
+	return strings.Replace(text, dnsRole, "", 1)
 }
 
 // replay runs the steps of a transcript and compares their results.
 func (s *site) replay(name string) {
 	var transcript strings.Builder
 	for _, step := range strings.Split("\n"+strings.TrimSuffix(s.load(name), "\n"), "\n$ ")[1:] {
-		line, want, _ := strings.Cut(lastingIDs.Replace(step), "\n")
-		got := asFormat1(strings.Replace(mask(s.result(s.split(line))), dnsRole, "", 1))
+		line, want, _ := strings.Cut(step, "\n")
+		got := s.asReleased(mask(s.result(s.split(line))))
 		fmt.Fprintf(&transcript, "$ %s\n%s\n", line, got)
 		if *record == "" && !slices.EqualFunc(strings.Split(got, "\n"), strings.Split(want, "\n"), compatibleLine) {
 			s.Errorf("%s\ngot:\n%s\nreleased:\n%s", line, got, want)
