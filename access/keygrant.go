@@ -12,7 +12,7 @@ import (
 
 // A key grant is a [Grant] that covers some keys of one etcd keyspace instead of a subtree. All keys
 // are siblings, so the permissions to create and delete apply to the covered keys themselves rather
-// than to their children. Key grants require feature level 16.
+// than to their children.
 
 const (
 	keyspaceSuffix = "/etcd" // the end of every keyspace's root

@@ -30,7 +30,7 @@ func TestClosedSubtreeIsProtectedAsIfLoginsWereRequired(t *testing.T) {
 				}
 			}
 		}
-		if closed.Publishes(path, nil, false) == required {
+		if closed.Publishes(path, nil) == required {
 			t.Errorf("%s: wrong DNS visibility", path)
 		}
 	}

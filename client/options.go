@@ -112,8 +112,7 @@ func ContainerParents() CreateOption { return flagged(znode.CreateContainers) }
 // Provisional makes the persistent nodes that the call creates, including [Parents], last only
 // while they have children. Unlike a [Container], such a node stays once someone sets its data or
 // ACL. Its [Stat].Kind is [KindContainer] until then. With [Container], it changes only that node,
-// and not its parents. It cannot be combined with [Ephemeral], and has no effect below feature
-// level 16.
+// and not its parents. It cannot be combined with [Ephemeral].
 func Provisional() CreateOption {
 	return createOption(func(o *createOptions) { o.provisional = true })
 }

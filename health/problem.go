@@ -31,7 +31,7 @@ const (
 	QuotaReached       Code = "quota-reached"       // the server rejects requests at a quota or a namespace limit
 	AllowanceExceeded  Code = "allowance-exceeded"  // a quota's paths, ACLs or sessions exceed their allowance
 	SettingsDiffer     Code = "settings-differ"     // the servers differ in a setting that they should share
-	UnsafeLockMix      Code = "unsafe-lock-mix"     // a ZooKeeper library ignores the native holders of a shared lock
+	UnsafeLockMix      Code = "unsafe-lock-mix"     // a ZooKeeper library was rejected at a lock with native holders
 
 	NotReady             Code = "not-ready"              // the server responds but does not serve clients
 	DataDamaged          Code = "data-damaged"           // a stored snapshot or the log failed its checksum

@@ -27,7 +27,7 @@ func TestRaiseCombinesServers(t *testing.T) {
 		"all due":        {15, []Server{due, due, due}, due.Report.Raise},
 		"last upgrade":   {15, []Server{due, later, due}, later.Report.Raise},
 		"one hold":       {15, []Server{silent, used, held, later}, held.Report.Raise},
-		"obsolete use":   {15, []Server{due, used, later}, waiting("in use")},
+		"one waits":      {15, []Server{due, used, later}, waiting("in use")},
 		"old release":    {15, []Server{due, old, later}, waiting("server 2 has not been upgraded")},
 		"starting":       {15, []Server{due, due, starting}, waiting("server 3 is not ready")},
 		"silent":         {15, []Server{silent, due, due}, waiting("server 1 does not respond")},

@@ -90,7 +90,6 @@ var blockingCalls = []subject{
 	{"plumbing", nil, calls{
 		"Find":                  {plumbing.Find, sceneClient, "/", wire.FindTransient},
 		"Mirrors":               {plumbing.Mirrors, sceneClient, "/"},
-		"MirrorBatch":           {plumbing.MirrorBatch, sceneClient, "/node", wire.Cluster{}, wire.Checkpoint{Next: "/"}},
 		"MirrorBatchWithLeases": {plumbing.MirrorBatchWithLeases, sceneClient, "/node", wire.Cluster{}, wire.Checkpoint{Next: "/"}},
 		"MirrorStamps":          {plumbing.MirrorStamps, sceneClient, "/node", wire.Cluster{}, "/"},
 		"Mirror":                {plumbing.Mirror, sceneClient, wire.MirrorCommand{Action: wire.MirrorForget, Path: "/node"}, rejected{}},

@@ -3,13 +3,10 @@ package recipes_test
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/client"
-	problems "github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -95,7 +92,7 @@ func TestLocksWaitForForeignContenders(t *testing.T) {
 	})
 }
 
-func TestUnsafeLockMixIsReported(t *testing.T) {
+func TestExplainReportsUnsafeLockMix(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 1)
 		c, ctx := cluster.Client(t), within(t)
@@ -114,12 +111,6 @@ func TestUnsafeLockMixIsReported(t *testing.T) {
 				t.Errorf("%s is ignored by %q, want %q: %v", tt.path, e.IgnoredBy, tt.want, err)
 			}
 		}
-		testkit.Eventually(t, "the problem", func() bool {
-			status, err := client.Health(ctx, client.Config{Servers: cluster.Addrs(), DialContext: cluster.DialContext})
-			return err == nil && slices.ContainsFunc(status.Problems, func(p problems.Problem) bool {
-				return p.Code == problems.UnsafeLockMix && strings.Contains(p.What, "kazoo")
-			})
-		})
 	})
 }
 

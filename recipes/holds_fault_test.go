@@ -8,11 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
-	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -151,33 +149,6 @@ func TestGrantInSuspectSessionIsConfirmed(t *testing.T) {
 			}
 		}
 	})
-}
-
-// From level 16, a release needs no permission.
-func TestRefusedReleaseCanBeRetried(t *testing.T) {
-	bubble.Test(t, retryRefusedRelease)
-}
-
-func retryRefusedRelease(t *testing.T) {
-	ctx, c := within(t), servertest.StartVirtual(t, 1, func(c *server.Config) { c.HoldLevel = true }).Client(t)
-	allow := func(perms access.Perms) {
-		must(t, errorOf(c.SetACL(ctx, "/l", access.List{{Perms: perms, ID: access.Anyone}})))
-	}
-	must(t, errorOf(c.Multi(ctx, client.CreateOp("/l", nil, client.Parents()))))
-	for _, lock := range []*recipes.Lock{
-		recipes.NewLock(c, "/l"),
-		recipes.NewMultiLock(c, []string{"/l", "/m"}),
-		recipes.NewMultiLock(c, []string{"/k", "/l"}, recipes.LockDelay(time.Hour), recipes.CompatibleWith(recipes.Kazoo)),
-	} {
-		h := acquire(t, lock)
-		allow(access.All &^ access.Delete)
-		wantError(t, "Release", h.Release(ctx), client.ErrNoAuth)
-		allow(access.All)
-		release(t, h)
-		if n := countContenders(t, c, "/l"); n != 0 {
-			t.Fatalf("%d nodes are left", n)
-		}
-	}
 }
 
 func TestHolderDetectsReplacedNode(t *testing.T) {

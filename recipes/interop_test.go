@@ -86,26 +86,24 @@ func TestInteropLocks(t *testing.T) {
 	}
 }
 
-// kazoo's extra_lock_patterns are safe, but the server cannot see them. Level 15 admits such a
-// contender, which waits, and level 16 rejects it like any other without a compatibility mode.
+// kazoo's extra_lock_patterns are safe, but the server cannot see them. It rejects such a contender
+// like any other without a compatibility mode.
 func TestInteropKazooWithoutCompatibilityMode(t *testing.T) {
 	t.Parallel()
-	for _, level15 := range []bool{true, false} {
-		cluster := servertest.Start(t, 1, func(c *server.Config) { c.ZooKeeperAddr, c.HoldLevel = "127.0.0.1:0", level15 })
-		c, foreign := cluster.Client(t), startDriver(t, "/usr/bin/python3", "testdata/interop/kazoo_locks.py", cluster.Server(0).ZooKeeperAddr())
-		for _, native := range []string{"lock", "read", "election"} {
-			path := tree(t)
-			if !foreign(t, "patterns", path, patience.Milliseconds()) {
-				t.Fatal("kazoo did not get a free lock")
-			}
-			h := acquireBehindForeign(t, c, path, native, "", func() { foreign(t, "release") })
-			if foreign(t, "patterns", path, blockedFor.Milliseconds()) || foreign(t, "rejected") == level15 {
-				t.Fatalf("level 15: %t: kazoo acquired a held %s, or failed in the wrong way", level15, native)
-			}
-			must(t, h.Release(within(t)))
-			if !foreign(t, "patterns", path, patience.Milliseconds()) {
-				t.Fatal("kazoo did not get the released lock")
-			}
+	cluster := servertest.Start(t, 1, func(c *server.Config) { c.ZooKeeperAddr = "127.0.0.1:0" })
+	c, foreign := cluster.Client(t), startDriver(t, "/usr/bin/python3", "testdata/interop/kazoo_locks.py", cluster.Server(0).ZooKeeperAddr())
+	for _, native := range []string{"lock", "read", "election"} {
+		path := tree(t)
+		if !foreign(t, "patterns", path, patience.Milliseconds()) {
+			t.Fatal("kazoo did not get a free lock")
+		}
+		h := acquireBehindForeign(t, c, path, native, "", func() { foreign(t, "release") })
+		if foreign(t, "patterns", path, blockedFor.Milliseconds()) || !foreign(t, "rejected") {
+			t.Fatalf("kazoo acquired a held %s, or failed in the wrong way", native)
+		}
+		must(t, h.Release(within(t)))
+		if !foreign(t, "patterns", path, patience.Milliseconds()) {
+			t.Fatal("kazoo did not get the released lock")
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
-	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
@@ -61,16 +60,6 @@ func TestRecipesLeaveNothing(t *testing.T) {
 			cluster := servertest.StartVirtual(t, 1)
 			use(t, cluster.Client(t), "/a/b")
 			wantAfterIdling(t, cluster.Client(t), "/a", false)
-		})
-	}
-}
-
-func TestRecipesKeepNodesAtFloorLevel(t *testing.T) {
-	for name, use := range briefUses {
-		bubble.Run(t, name, func(t *testing.T) {
-			cluster := servertest.StartVirtual(t, 1, func(c *server.Config) { c.HoldLevel = true })
-			use(t, cluster.Client(t), "/a/b")
-			wantAfterIdling(t, cluster.Client(t), "/a/b", true)
 		})
 	}
 }
@@ -211,17 +200,5 @@ func TestRateLimiterKeepsStoredLimit(t *testing.T) {
 		must(t, l.SetLimit(within(t), 1, 1))
 		must(t, l.Wait(within(t), 1))
 		wantAfterIdling(t, c, "/r", true)
-	})
-}
-
-// A standby at the floor level gets such a node from a source at the newest level.
-func TestRateLimiterObeysBurstOfContainerAtFloorLevel(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		c := servertest.StartVirtual(t, 1, func(c *server.Config) { c.HoldLevel = true }).Client(t)
-		bucket := []byte(`{"rate":1,"burst":1,"draws_ms":1}`)
-		must(t, errorOf(c.Multi(within(t), client.CreateOp("/r", bucket, client.Container()))))
-		if err := recipes.NewRateLimiter(c, "/r", 1, 5).Wait(within(t), 5); !errors.Is(err, client.ErrBadArguments) {
-			t.Errorf("got %v, want the stored burst to apply", err)
-		}
 	})
 }

@@ -122,8 +122,7 @@ func Priority(p int) PutOption { return func(o *putOptions) { o.priority = p } }
 // the other operations still apply.
 //
 // The queue keeps the key for the first item's delay plus keep, or five minutes if keep is 0, even if
-// the item finishes earlier; [Queue.Cancel] deletes it. Below feature level 16, the write fails with
-// [client.ErrUnimplemented].
+// the item finishes earlier; [Queue.Cancel] deletes it.
 func Key(key string, keep time.Duration) PutOption {
 	return func(o *putOptions) { o.keyed, o.key, o.keep = true, key, cmp.Or(keep, keyKeepDefault) }
 }

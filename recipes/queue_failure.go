@@ -20,8 +20,8 @@ type Failure struct {
 }
 
 // Failures returns up to five of the latest errors of the item with the given ID, oldest first. They
-// are kept until the item is acknowledged or canceled, but at most 30 days after the last one. Since
-// feature level 16, they are also deleted if another write needs their space.
+// are kept until the item is acknowledged or canceled, but at most 30 days after the last one. They
+// are also deleted if another write needs their space.
 func (q *Queue) Failures(ctx context.Context, id string) (failures []Failure, _ error) {
 	record, err := q.c.Get(ctx, queueitem.FailuresPath(id), linearizable)
 	if errors.Is(err, client.ErrNoNode) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -13,8 +12,6 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
-	"github.com/coxswain-io/coxswain/server"
-	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 func TestKeyLastsForItsDelayAndKeep(t *testing.T) {
@@ -120,22 +117,6 @@ func TestKeyNeedsOnlyThePermissionToAddAJob(t *testing.T) {
 		wantError(t, "a forbidden duplicate", errorOf(q.Put(within(t), nil, recipes.Key("k", 0))), client.ErrNoAuth)
 		must(t, errorOf(root.Multi(within(t), client.DeleteTreeOp("/q/items"))))
 		wantError(t, "a duplicate for a removed queue", errorOf(q.Put(within(t), nil, recipes.Key("k", 0))), client.ErrNoAuth)
-	})
-}
-
-func TestKeyAndPauseNeedLevel16(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		c := servertest.StartVirtual(t, 1, func(c *server.Config) { c.HoldLevel = true }).Client(t)
-		q := recipes.NewQueue(c, "/q")
-		for _, err := range []error{errorOf(q.Put(within(t), nil, recipes.Key("k", 0))), q.Pause(within(t))} {
-			wantError(t, "at level 15", err, client.ErrUnimplemented)
-			if err == nil || !strings.Contains(err.Error(), "feature level 16") {
-				t.Errorf("the error does not name the level: %v", err)
-			}
-		}
-		must(t, q.Schedule(within(t), "s", "* * * * * *", "", []byte("job")))
-		must(t, take(t, q, "job").Fail(within(t), nil))
-		must(t, q.Requeue(within(t), awaitFailed(t, q, 1)[0].ID()))
 	})
 }
 

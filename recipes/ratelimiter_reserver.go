@@ -31,7 +31,7 @@ type reserver struct {
 	stale  bool // the reservation may have been rescheduled since the view was read
 
 	// provisional is set if the bucket follows its callers' limits. The node's kind does not show
-	// this: an ACL makes the node persistent, and feature level 15 ignores the callers' limits.
+	// this, because an ACL makes the node persistent.
 	provisional bool
 }
 
@@ -164,8 +164,7 @@ func (v *reserver) deliver(batch []*tokenRequest) time.Duration {
 }
 
 // reportEarlyTokens asks the cluster to forgive the tokens that were delivered after the rate was
-// lowered, but before this process knew. A cluster at feature level 15 rejects the request, and the
-// tokens then refill at the new rate.
+// lowered, but before this process knew.
 func (v *reserver) reportEarlyTokens() {
 	used := v.used
 	if used.rate <= v.view.Rate {

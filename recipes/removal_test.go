@@ -17,7 +17,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
@@ -91,13 +90,11 @@ type securedCluster struct {
 	token client.Secret
 }
 
-func startSecured(t *testing.T, level uint64) *securedCluster {
+func startSecured(t *testing.T) *securedCluster {
 	super := filepath.Join(t.TempDir(), "super")
 	must(t, os.WriteFile(super, []byte("root:rootpass\n"), 0o600))
 	s := &securedCluster{t: t}
-	s.Cluster = servertest.StartVirtual(t, 1, func(c *server.Config) {
-		c.SuperUserFile, c.HoldLevel = super, level == uint64(state.LevelFloor)
-	})
+	s.Cluster = servertest.StartVirtual(t, 1, func(c *server.Config) { c.SuperUserFile = super })
 	s.root = s.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("rootpass") })
 	s.grant("/app")
 	must(t, admin.UsersOf(s.root).Put(t.Context(), "app", "app"))
@@ -114,96 +111,94 @@ func (s *securedCluster) grant(path string) {
 }
 
 func TestFailedRequestsLeaveNoNode(t *testing.T) {
-	for _, level := range []uint64{uint64(state.LevelFloor), uint64(state.LevelNewest)} {
-		bubble.Run(t, fmt.Sprint("level ", level), func(t *testing.T) {
-			s, random := startSecured(t, level), rand.New(rand.NewPCG(level, 144))
-			var left atomic.Int64
-			var fault atomic.Value
-			var denied atomic.Bool
-			c := s.Client(t, func(c *client.Config) { c.Token = s.token }, wrapConns(func(conn net.Conn) net.Conn {
-				return tripwire{conn, &left, func(conn net.Conn, send func()) {
-					switch fault.Load() {
-					case "denial":
-						s.grant("/other")
-						denied.Store(true)
-						send()
-					case "lost response":
-						send()
-						fallthrough
-					default:
-						conn.Close()
-					}
-				}}
-			}))
-			session, cases := c.Session().ID, 0
-			owned := func() []string {
-				nodes, err := s.root.EphemeralsOf(t.Context(), session, "/")
-				must(t, err)
-				return nodes
-			}
-			for _, way := range contentions {
-				for _, kind := range []string{"lost request", "lost response", "denial"} {
-					for _, givesUp := range []bool{false, true} {
-						fault.Store(kind)
-						for nth, tripped := int64(1), true; tripped; nth++ {
-							cases++
-							path, name := fmt.Sprint("/app/", cases), fmt.Sprintf("%s, %s at request %d, gives up: %t", way.name, kind, nth, givesUp)
-							if way.name == "take" {
-								_, err := recipes.NewQueue(s.root, path).Put(t.Context(), nil)
-								must(t, err)
-							}
-							block := way.block
-							if block == nil {
-								block = way.acquire
-							}
-							blocker, err := block(t.Context(), s.root, path)
+	bubble.Test(t, func(t *testing.T) {
+		s, random := startSecured(t), rand.New(rand.NewPCG(16, 144))
+		var left atomic.Int64
+		var fault atomic.Value
+		var denied atomic.Bool
+		c := s.Client(t, func(c *client.Config) { c.Token = s.token }, wrapConns(func(conn net.Conn) net.Conn {
+			return tripwire{conn, &left, func(conn net.Conn, send func()) {
+				switch fault.Load() {
+				case "denial":
+					s.grant("/other")
+					denied.Store(true)
+					send()
+				case "lost response":
+					send()
+					fallthrough
+				default:
+					conn.Close()
+				}
+			}}
+		}))
+		session, cases := c.Session().ID, 0
+		owned := func() []string {
+			nodes, err := s.root.EphemeralsOf(t.Context(), session, "/")
+			must(t, err)
+			return nodes
+		}
+		for _, way := range contentions {
+			for _, kind := range []string{"lost request", "lost response", "denial"} {
+				for _, givesUp := range []bool{false, true} {
+					fault.Store(kind)
+					for nth, tripped := int64(1), true; tripped; nth++ {
+						cases++
+						path, name := fmt.Sprint("/app/", cases), fmt.Sprintf("%s, %s at request %d, gives up: %t", way.name, kind, nth, givesUp)
+						if way.name == "take" {
+							_, err := recipes.NewQueue(s.root, path).Put(t.Context(), nil)
 							must(t, err)
+						}
+						block := way.block
+						if block == nil {
+							block = way.acquire
+						}
+						blocker, err := block(t.Context(), s.root, path)
+						must(t, err)
 
-							left.Store(nth)
-							ctx, cancel := context.WithCancel(t.Context())
-							var user sync.WaitGroup
-							user.Go(func() {
-								held, err := way.acquire(ctx, c, path)
-								if err == nil {
-									err = held.Release(t.Context())
-								}
-								if err != nil && !errors.Is(err, context.Canceled) && kind != "denial" {
-									t.Errorf("%s: %v", name, err)
-								}
-							})
-							time.Sleep(time.Duration(20+random.IntN(100)) * time.Millisecond)
-							if givesUp {
-								cancel()
+						left.Store(nth)
+						ctx, cancel := context.WithCancel(t.Context())
+						var user sync.WaitGroup
+						user.Go(func() {
+							held, err := way.acquire(ctx, c, path)
+							if err == nil {
+								err = held.Release(t.Context())
 							}
-							must(t, blocker.Release(t.Context()))
-							giveUp := time.AfterFunc(3*time.Second, cancel) // a denial hides the release
-							user.Wait()
-							giveUp.Stop()
+							if err != nil && !errors.Is(err, context.Canceled) && kind != "denial" {
+								t.Errorf("%s: %v", name, err)
+							}
+						})
+						time.Sleep(time.Duration(20+random.IntN(100)) * time.Millisecond)
+						if givesUp {
 							cancel()
-							time.Sleep(300 * time.Millisecond)
-							tripped = left.Swap(-1) <= 0
+						}
+						must(t, blocker.Release(t.Context()))
+						giveUp := time.AfterFunc(3*time.Second, cancel) // a denial hides the release
+						user.Wait()
+						giveUp.Stop()
+						cancel()
+						time.Sleep(300 * time.Millisecond)
+						tripped = left.Swap(-1) <= 0
 
-							if denied.Swap(false) {
-								if nodes := owned(); len(nodes) > 0 && level > uint64(state.LevelFloor) {
-									t.Errorf("%s: left without permission: %v", name, nodes)
-								}
-								s.grant("/app")
+						if denied.Swap(false) {
+							if nodes := owned(); len(nodes) > 0 {
+								t.Errorf("%s: left without permission: %v", name, nodes)
 							}
-							for waited := time.Now(); len(owned()) > 0; time.Sleep(200 * time.Millisecond) {
-								if time.Since(waited) > 10*time.Second {
-									t.Fatalf("%s: left: %v", name, owned())
-								}
+							s.grant("/app")
+						}
+						for waited := time.Now(); len(owned()) > 0; time.Sleep(200 * time.Millisecond) {
+							if time.Since(waited) > 10*time.Second {
+								t.Fatalf("%s: left: %v", name, owned())
 							}
 						}
 					}
 				}
 			}
-			if c.Session().ID != session {
-				t.Error("the session was replaced")
-			}
-			t.Log(cases, "cases")
-		})
-	}
+		}
+		if c.Session().ID != session {
+			t.Error("the session was replaced")
+		}
+		t.Log(cases, "cases")
+	})
 }
 
 // The session survives the outage, so the holder's unguarded writes still succeed.

@@ -160,8 +160,11 @@ func TestServerRejectsImplicitOrUnservableOpening(t *testing.T) {
 
 func TestServerRejectsFirstUserOfExposedOpenCluster(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		// At the floor level, a new cluster starts open as an upgraded one does.
-		s := startOne(t, withSuperUser(t), withoutAnonymous, func(c *Config) { c.HoldLevel, c.ConsoleAddr = true, "[::]:7183" })
+		dir := t.TempDir()
+		if err := startIn(t, dir).Close(); err != nil { // creates an open cluster
+			t.Fatal(err)
+		}
+		s := startIn(t, dir, withSuperUser(t), withoutAnonymous, func(c *Config) { c.ConsoleAddr = "[::]:7183" })
 		root, _ := loginAs(t, s, "root", "first")
 		user := create(access.UserRoot + "/ann")
 		user.Ops[0].Flags = znode.CreateParents

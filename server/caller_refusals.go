@@ -59,7 +59,7 @@ func (c *caller) reportWriteRefusal(e *state.Effect) {
 		return
 	}
 	if failure.Reason == znode.ReasonLockMix {
-		c.replica.lockMixes.rejected(failure)
+		c.replica.lockMix.Store(&lockMix{path: failure.Path, detail: failure.Detail, seen: time.Now()})
 	}
 	switch code {
 	case wire.CodeNoSpace: // the server that is full already reports this problem

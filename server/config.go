@@ -104,7 +104,7 @@ type Config struct {
 	ClientPlaintext bool
 	// SuperUserFile contains one line, NAME:PASSWORD, that grants administrator access on this
 	// server. Its mode must be 0600. It may be missing, and may change at any time. A new cluster
-	// with a super user requires logins, unless AllowAnonymous, HoldLevel or TakeOver is set.
+	// with a super user requires logins, unless AllowAnonymous or TakeOver is set.
 	SuperUserFile string
 	// InitialAdmin makes a new cluster require logins like SuperUserFile, and creates an
 	// administrator with this name, who logs in with a client certificate.
@@ -377,7 +377,7 @@ func (c *Config) ofLog() consensus.Config {
 		DataDir: c.DataDir, ReplicaID: c.ID, RaftAddr: c.AdvertiseRaftAddr, ListenAddr: c.RaftAddr, Members: c.Members, Join: c.Join, Unlisted: c.unlisted,
 		TLS: c.TLS, Plaintext: c.RaftPlaintext, InsecureRaft: c.InsecureRaft,
 		Tick: c.Tick, ElectionTimeout: c.ElectionTimeout, OffersMinRTT: c.OffersMinRTT, SnapshotEntries: c.SnapshotEntries, QueueBytes: c.raftQueueBytes(),
-		NewestLevel: uint64(state.LevelNewest), FloorLevel: uint64(state.LevelFloor),
+		NewestLevel: uint64(state.LevelNewest), FloorLevel: uint64(state.LevelFloor), FloorRelease: state.FloorRelease, CheckHold: c.checkHold,
 		PackLevel: uint64(state.LevelFloor), OfferLevel: offerLevel, Release: c.release(),
 		Interrupt: c.Interrupt, Dial: c.DialRaft, Listen: c.ListenRaft, Log: *c.Log,
 	}

@@ -91,8 +91,10 @@ func startSlowLog(t *testing.T, delay time.Duration, change ...func(*Config)) (*
 
 // widenWindow makes the log seem fast, so that large writes fill the open batch.
 func widenWindow(s *Server) {
-	const committed = 64 << 20
-	s.window.Admit(bulk.Request{Bytes: committed}).End(committed)
+	for range 8 { // each commit multiplies the window, up to its maximum
+		size := s.window.Size()
+		s.window.Admit(bulk.Request{Bytes: size}).End(size)
+	}
 	s.window.Admit(bulk.Request{Bytes: 1}) // never ends, so the window does not narrow as an idle one does
 }
 

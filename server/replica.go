@@ -50,7 +50,7 @@ func (st *store) users() *login.Cluster {
 type replica struct {
 	*env
 	applyTargets
-	lockMixes  mixDetector
+	lockMix    atomic.Pointer[lockMix] // the latest one
 	expiryLog  zerolog.BurstSampler
 	relogins   principal.Relogins
 	reaper     reaper.Reaper

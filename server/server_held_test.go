@@ -18,7 +18,7 @@ import (
 // occupyWindow puts the given number of windows in flight until release is called. Behind one
 // window, a write proceeds only if its client disconnects. Behind 25, none does.
 func occupyWindow(s *Server, windows int) (release func()) {
-	permit := s.window.Admit(bulk.Request{Bytes: windows * s.window.Size()})
+	permit := s.window.Admit(bulk.Request{Bytes: windows * s.window.Size(), Disconnected: true}) // which may exceed the window
 	return func() { permit.End(0) }
 }
 

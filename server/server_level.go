@@ -78,7 +78,7 @@ func (s *Server) proposeRaise(ctx context.Context, from, to state.Level) error {
 	var cluster state.ClusterID
 	rand.Read(cluster[:])
 	var raise state.Batch
-	if from < state.LevelFloor && to == state.LevelNewest && s.config.startsSecured() {
+	if from < state.LevelFloor && s.config.startsSecured() { // Apply secures only a new cluster
 		raise.RaiseSecured(from, to, cluster, s.config.InitialAdmin)
 	} else {
 		raise.Raise(from, to, cluster)

@@ -82,7 +82,7 @@ func (c *Config) CheckAccess(loginRequired, hasUsers bool) (risk string, err err
 	}
 	mode := admit.Mode{LoginRequired: loginRequired, HasUsers: hasUsers}
 	if !c.Join && !consensus.HasStarted(c.DataDir) {
-		mode = admit.Mode{LoginRequired: c.startsSecured() && !c.HoldLevel}
+		mode = admit.Mode{LoginRequired: c.startsSecured()}
 	}
 	return e.Risk(mode), c.checkMode(e, mode)
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/kv"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/jute"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
-	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
 )
 
 // A program that writes and exits cannot wait for several commits, and the rest of its write must
@@ -40,28 +39,6 @@ func TestUploadIsCompletedAtOnceOrNeverForClientThatExits(t *testing.T) {
 			}
 		}
 	}
-}
-
-func TestLargeWriteGoesWholeBelowLevelForParts(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		s, log := startSlowLog(t, 0, withZooKeeper, func(c *Config) { c.HoldLevel = true })
-		clients := map[string]*juteclient.Client{"/a": openJute(t, s), "/b": openJute(t, s)}
-		log.stall()
-		for path, c := range clients {
-			if err := c.Send(&jute.Request{Op: jute.OpCreate, Path: path, Data: make([]byte, 600_000), ACL: openToAll}); err != nil {
-				t.Fatal(err)
-			}
-		}
-		time.Sleep(time.Second)
-		if inFlight := s.window.InFlight(); inFlight/600_000 != 1 {
-			t.Errorf("%d bytes are in flight, want one write", inFlight)
-		}
-		log.resume()
-		time.Sleep(time.Second)
-		if !exists(s, "/a") || !exists(s, "/b") {
-			t.Error("a write is lost")
-		}
-	})
 }
 
 // loseUpload makes the state give up the next upload of s after its first part.

@@ -38,7 +38,7 @@ func TestEtcdKeysAndLeasesAreLeaves(t *testing.T) {
 		"copied tree":          {Op{Kind: OpCopyTree, Path: "/tree", To: "/etcd/keys/a"}, true},
 		"moved below a lease":  {Op{Kind: OpMoveTree, Path: "/tree/child", To: lease + "/a"}, true},
 	} {
-		for _, level := range []feature.Level{feature.Floor, feature.Newest} {
+		for _, level := range []feature.Level{feature.EtcdLeaves - 1, feature.Newest} {
 			tree := NewTree()
 			if _, _, err := tree.Apply(Txn{Zxid: 1, Rules: level.Rules()}, setup, nil, nil); err != nil {
 				t.Fatal(err)
@@ -47,9 +47,6 @@ func TestEtcdKeysAndLeasesAreLeaves(t *testing.T) {
 			_, _, err := tree.Apply(Txn{Zxid: 2, Owner: 1, Rules: level.Rules()}, []Op{test.op}, nil, nil)
 			if rejected := err != nil; rejected != (test.rejected && level == feature.Newest) || rejected && tree.Digest() != before {
 				t.Errorf("%s, level %d: got %v", name, level, err)
-			}
-			if got := tree.TakeObsolete(); (got.What != "") != (test.rejected && level == feature.Floor) {
-				t.Errorf("%s, level %d: got obsolete write %+v", name, level, got)
 			}
 		}
 	}

@@ -38,7 +38,7 @@ func TestLibraryContenderThatWouldShareLockIsRejected(t *testing.T) {
 			native: []Op{{Kind: OpCreate, Path: "/l/delay", Mode: ModePersistentTTL, TTLMS: 1000, Flags: CreateContainers}}, joins: curator, rejected: true,
 		},
 	} {
-		for _, level := range []feature.Level{feature.Floor, feature.Newest} {
+		for _, level := range []feature.Level{feature.LockMixes - 1, feature.Newest} {
 			tree := NewTree()
 			var err *Error
 			for i, ops := range [][]Op{test.zooKeeper, test.native, queued(test.joins)} {
@@ -49,9 +49,6 @@ func TestLibraryContenderThatWouldShareLockIsRejected(t *testing.T) {
 			}
 			if rejected := err != nil; rejected != (test.rejected && level == feature.Newest) || rejected && err.Reason != ReasonLockMix {
 				t.Errorf("%s, level %d: got %v", name, level, err)
-			}
-			if got := tree.TakeObsolete(); level == feature.Floor && name != "handwritten recipe" && (got.Path == "/l") != test.rejected {
-				t.Errorf("%s: got obsolete write %+v", name, got)
 			}
 		}
 	}

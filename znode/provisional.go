@@ -45,8 +45,8 @@ func (txn *Txn) applyProvisional(op *Op) (*Op, Role) {
 }
 
 // Mirrored returns the record that a mirror copies for n. A container that stands in for a
-// persistent node is sent as one, because a standby at level 15 ignores the role, and after a
-// promotion would delete a container with whatever is stored in it.
+// persistent node is sent as one, because a standby may have copied it as one at level 15, and
+// replacing that copy would delete its descendants.
 func (n *Node) Mirrored() Record {
 	r := n.Record()
 	if n.hasRole(roleStandIn) {

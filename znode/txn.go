@@ -274,3 +274,11 @@ type Change struct {
 
 // String returns the type and the path.
 func (c Change) String() string { return c.Type.String() + " " + c.Path }
+
+// rejectSince returns err if change is in effect, and otherwise nil.
+func (txn *Txn) rejectSince(change feature.Level, err *Error) *Error {
+	if txn.Rules.Has(change) {
+		return err
+	}
+	return nil
+}

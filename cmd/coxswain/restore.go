@@ -199,6 +199,9 @@ func describeRestore(w io.Writer, config server.Config, header backup.Header, le
 		text += "These rights stay revoked: " + strings.Join(revoked, ", ") + ". Issue any replacements again.\n" +
 			"If no administrator can log in, start a server with --super-user-file.\n"
 	}
+	if level < state.LevelFloor {
+		text += fmt.Sprintf("The start raises feature level %d to %d, which releases before %s cannot open.\n", level, state.LevelFloor, state.FloorRelease)
+	}
 	if level < state.LevelNewest {
 		text += "The feature level rises a day after the start, unless you run coxswain members level hold.\n"
 	}

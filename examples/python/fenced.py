@@ -16,8 +16,8 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import ConnectionLoss, NoNodeError, SessionExpiredError
 from kazoo.recipe.lock import Lock
 
-# Go, cox and HTTP contenders need a compatibility mode to share a lock with kazoo. At feature
-# level 15 the server admits them without one, and these patterns make kazoo wait for them.
+# Go, cox and HTTP contenders need a compatibility mode to share a lock with kazoo. The server
+# rejects kazoo otherwise, and these patterns make it wait for them in any case.
 NATIVE_CONTENDERS = ["lock-", "read-", "candidate-"]
 
 

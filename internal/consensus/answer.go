@@ -41,7 +41,7 @@ func (l *Log) answer(q peerquery.Question) peerquery.Answer {
 func (l *Log) describe(asker uint64) *peerquery.Info {
 	info := *l.firstStart.info.Load()
 	info.Release, info.NewestLevel, info.Level = l.cfg.Release, l.cfg.newestLevel(), l.dir.level.Load()
-	info.ReadIndex, info.ApplyLag = true, l.durable.ApplyLag()
+	info.ApplyLag = l.durable.ApplyLag()
 	if l.files != nil {
 		info.Sync = l.files.RecentSyncs(time.Now()).Expected()
 	}

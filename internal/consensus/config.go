@@ -90,8 +90,12 @@ type Config struct {
 	// the machine.
 	NewestLevel uint64
 	Level       func() uint64
-	// FloorLevel is the lowest feature level that every running peer must support.
-	FloorLevel uint64
+	// FloorLevel is the feature level to which the machine raises older data by itself, and
+	// FloorRelease names the release that introduced it. Below that level, the replica does not
+	// run beside an older release, and does not start if CheckHold, which is optional, fails.
+	FloorLevel   uint64
+	FloorRelease string
+	CheckHold    func() error
 	// Observes reports whether the machine marks a replica as a non-voting observer (default:
 	// none). SetObserves changes the mark and waits until that is applied. The mark can precede and
 	// outlast membership.

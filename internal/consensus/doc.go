@@ -213,6 +213,9 @@
 // verifies that all members support it and records it in identity.json, so that older releases
 // reject the directory. Subsequent messages propagate it to the peers (see package peerquery).
 //
+// The machine raises data below [Config].FloorLevel as soon as a majority runs. That cannot be
+// undone, so a replica with such data exits if its level is on hold or a peer runs an older release.
+//
 // # Tuning
 //
 //   - The minimum election timeout is 10 to 20 ticks of 20 ms; shorter timeouts fail under load on

@@ -52,31 +52,6 @@ func levelRefusal(newest, member uint64, of *peerquery.Info) *Refusal {
 		"run release %s, as server %d does, or a later one", of.Level, newest, of.Release, member)}
 }
 
-// checkPeerReleases checks the peers that respond promptly, before this start changes the data
-// directory. The others are checked before the first message to them.
-func (l *Log) checkPeerReleases() (err error) {
-	if l.dir.level.Load() >= l.cfg.FloorLevel {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(l.ctx, askPastTicks*l.cfg.Tick)
-	defer cancel()
-	askRunning(ctx, l.transport, l.cfg.question(), addrsOf(l.book.Entries()), func(_ uint64, a peerquery.Answer) {
-		err = cmp.Or(err, l.cfg.checkPeerRelease(l.dir, a))
-	})
-	return err
-}
-
-// checkPeerRelease returns a refusal if a running peer cannot be raised to [Config].FloorLevel. Once
-// the data directory has that level, such a peer is merely rejected.
-func (c *Config) checkPeerRelease(dir *dataDir, a peerquery.Answer) error {
-	if a.Cluster != c.Cluster || a.Info.NewestLevel >= c.FloorLevel || dir.level.Load() >= c.FloorLevel {
-		return nil
-	}
-	return &Refusal{Reason: ReasonRelease, Detail: fmt.Sprintf("server %d runs %s, which cannot run beside this release: "+
-		"start this server with its previous release, and upgrade every server to 0.10.0 first; "+
-		"or stop all servers, and start them all with this release", a.Replica, cmp.Or(a.Info.Release, "an older release"))}
-}
-
 // queryError is a query's error, in words for an operator.
 type queryError struct{ error }
 
@@ -90,6 +65,8 @@ type MemberLevel struct {
 	Newest  uint64 // the highest supported feature level; 0 if unreachable
 	Err     error  // why the member is unreachable
 	Report  []byte // see Config.Report
+
+	older error // see [Config.checkPeerRelease]
 }
 
 // Starting reports whether the member responded before its log was open, and so has no report yet.
@@ -121,6 +98,7 @@ func (l *Log) askLevels(ctx context.Context, members map[uint64]string) []Member
 			m.Err = fmt.Errorf("server %d of cluster %q is at its address", answer.Replica, answer.Cluster)
 		default:
 			m.Newest, m.Release, m.Report = answer.Info.NewestLevel, answer.Info.Release, answer.Info.Report
+			m.older = l.cfg.checkPeerRelease(l.dir, answer)
 		}
 		all = append(all, m)
 	})
@@ -153,6 +131,9 @@ func (l *Log) prepareLevel(ctx context.Context, level uint64, needsAll bool) err
 	var supporters int
 	for _, m := range l.askLevels(ctx, members) {
 		switch {
+		case m.older != nil: // a peer that has started since, and to which this replica sends nothing
+			l.guard.stop(m.older)
+			return m.older
 		case m.Err != nil && needsAll:
 			lacking = append(lacking, fmt.Sprintf("server %d is unreachable (%v): start it, or remove it from the cluster", m.ID, m.Err))
 		case m.Err != nil:

@@ -126,6 +126,9 @@ func Examine(cfg Config) (servers map[uint64]string, err error) {
 	if id == nil {
 		return nil, err
 	}
+	if err := cfg.checkHold(dir); err != nil {
+		return nil, err
+	}
 	known, err := dir.readAddresses(id)
 	if err != nil {
 		return nil, err
@@ -237,7 +240,7 @@ func (l *Log) open() error {
 	return nil
 }
 
-// beginStart verifies the configured address and the peers' releases, and assigns a boot number.
+// beginStart verifies the configured address and the feature level, and assigns a boot number.
 func (l *Log) beginStart(id *identity, given string) (err error) {
 	if id == nil {
 		err = l.dir.beginFirstStart()
@@ -245,7 +248,7 @@ func (l *Log) beginStart(id *identity, given string) (err error) {
 		err = l.locator.checkAddress(given)
 	}
 	if id != nil && err == nil {
-		err = l.checkPeerReleases()
+		err = l.checkFloor()
 	}
 	if err == nil {
 		l.boot, err = l.dir.nextBoot(id == nil)

@@ -3,6 +3,7 @@ package servertest_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,15 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/rs/zerolog"
-
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/standby/mirror"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
-	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
@@ -88,7 +86,7 @@ func (u *upgraded) wantRaiseWithin(limit time.Duration) {
 func TestLevelRisesAfterDelayWhenAllMembersRun(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		u := startUpgraded(t, 3)
-		u.want(raiseDelay-4*time.Second, health.RaisePending, "rises to 16 in")
+		u.want(raiseDelay-4*time.Second, health.RaisePending, fmt.Sprintf("rises to %d in", newest))
 		u.Stop(2)
 		u.want(20*time.Second, health.RaiseWaiting, "server 3 does not respond")
 		u.Run(2) // a restart does not restart the delay
@@ -101,7 +99,7 @@ func TestHoldOutlastsRestartsAndTheServerThatReceivedIt(t *testing.T) {
 		u := startUpgraded(t, 3)
 		follower := (u.Leader() + 1) % 3
 		wantError(t, u.Server(follower).HoldLevel(t.Context()), nil)
-		u.want(12*time.Second, health.RaiseHeld, "coxswain members level 16")
+		u.want(12*time.Second, health.RaiseHeld, fmt.Sprint("coxswain members level ", newest))
 		u.restart(func(i int) {
 			if i == follower {
 				u.loseRecord(i)
@@ -110,53 +108,6 @@ func TestHoldOutlastsRestartsAndTheServerThatReceivedIt(t *testing.T) {
 		u.want(raiseDelay+12*time.Second, health.RaiseHeld, "")
 		wantError(t, u.Server(0).RaiseLevel(t.Context(), newest), nil)
 		u.wantRaiseWithin(time.Second)
-	})
-}
-
-func TestRaiseWaitsForClientsThatRefillLimiters(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		u, ctx := startUpgraded(t, 1), t.Context()
-		c := u.Client(t)
-		limiter := recipes.NewRateLimiter(c, "/secret-name", 10, 10)
-		wantError(t, limiter.Wait(ctx, 1), nil)
-		refill := func() error { // as 0.8.0 does
-			node, err := c.Get(ctx, "/secret-name")
-			wantError(t, err, nil)
-			_, err = c.Txn(ctx, client.If(client.CheckOp("/secret-name", client.IfMzxid(node.Stat.Mzxid))).
-				Then(client.SetOp("/secret-name", []byte(`{"rate":10,"burst":10,"limit":0,"tokens":5,"taken":2,"clock_ms":1}`))))
-			return err
-		}
-		time.Sleep(raiseDelay - 5*time.Second)
-		wantError(t, refill(), nil)
-		u.want(12*time.Second, health.RaiseWaiting, "a client of 0.8.0 or earlier")
-		if reason := u.Server(0).Cluster(ctx).Raise.Reason; strings.Contains(reason, "secret") {
-			t.Errorf("every user can read %q", reason)
-		}
-		u.restart(func(int) {})
-		u.want(2*time.Second, health.RaiseWaiting, "a client of 0.8.0 or earlier")
-		u.wantRaiseWithin(raiseDelay)
-
-		wantError(t, limiter.Wait(ctx, 1), nil) // without waiting five minutes for the old client
-		wantError(t, refill(), client.ErrUnimplemented, "rebuild this program")
-	})
-}
-
-func TestRaiseWaitsForLimitersThatOnlyOldClientsUse(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		var log written
-		u, ctx := startUpgraded(t, 1), t.Context()
-		u.restart(func(int) { u.configs[0].Log = new(zerolog.New(&log)) })
-		c := u.Client(t)
-		for _, path := range []string{"/first", "/second"} {
-			_, stat, err := c.Create(ctx, path, []byte(`{"rate":10,"burst":10,"limit":0,"tokens":10,"taken":0}`))
-			wantError(t, err, nil)
-			_, err = c.Multi(ctx, client.SetOp(path, []byte(`{"rate":10,"burst":10,"limit":0,"tokens":9,"taken":1}`), client.IfMzxid(stat.Mzxid)))
-			wantError(t, err, nil)
-			u.want(22*time.Second, health.RaiseWaiting, "a client of 0.8.0 or earlier")
-			if n := strings.Count(log.String(), path); n != 1 {
-				t.Errorf("the log names %s %d times", path, n)
-			}
-		}
 	})
 }
 

@@ -303,7 +303,7 @@ class Sessions:
             if self._closing:
                 raise Closed("the client is closed")
             if self._current is None or self._current.ended.is_set():
-                query = {"ttl": f"{round(settings.ttl * 1000)}ms", "renew": "requests"}
+                query = {"ttl": f"{round(settings.ttl * 1000)}ms"}
                 query["name"] = _cut(settings.name or _default_name(), NAME_BYTES_MAX)
                 opened = await self.transport.call(
                     Request("POST", "/v1/sessions", query, persistent=persistent, lane=Lane.URGENT)

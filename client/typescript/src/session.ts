@@ -281,7 +281,7 @@ export class Sessions {
 
   async #open(): Promise<Session> {
     const { ttlMs, name = defaultName() } = this.transport.settings;
-    const query = { ttl: `${Math.round(ttlMs)}ms`, renew: "requests", name: cut(name, nameBytesMax) };
+    const query = { ttl: `${Math.round(ttlMs)}ms`, name: cut(name, nameBytesMax) };
     const { body, sent } = await this.transport.call({ method: "POST", path: "/v1/sessions", query, lane: "urgent" });
     this.#current = new Session(this.transport, body.session, body.ttl_ms, sent);
     if (this.#closing) this.#current.end("the client was closed");

@@ -8,25 +8,20 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// MirrorBatch returns the next batch of changes for a mirror of the subtree at path, starting at
-// the mirror's checkpoint from. It is the source side of cox mirror.
+// MirrorBatchWithLeases returns the next batch of changes for a mirror of the subtree at path,
+// starting at the mirror's checkpoint from. It is the source side of cox mirror. The batch includes
+// etcd's leases and their keys; see [wire.Checkpoint].Leases.
 //
 // It fails with [client.ErrMismatch] if source is neither zero nor this cluster's identity, and
 // with [client.ErrNoAuth] if the batch would contain an unreadable node.
-func MirrorBatch(ctx context.Context, c *client.Client, path string, source wire.Cluster, from wire.Checkpoint) (wire.MirrorBatch, error) {
-	return changes(ctx, c, &wire.Request{Kind: wire.Changes, Path: path, Source: source, Since: from.Zxid, After: from.Next})
-}
-
-// MirrorBatchWithLeases is like [MirrorBatch], but also returns etcd's leases and their keys. See
-// [wire.Checkpoint].Leases.
 func MirrorBatchWithLeases(ctx context.Context, c *client.Client, path string, source wire.Cluster, from wire.Checkpoint) (wire.MirrorBatch, error) {
 	return changes(ctx, c, &wire.Request{
 		Kind: wire.Changes, Path: path, Source: source, Since: from.Zxid, After: from.Next, Leases: true, HasLeases: from.Leases,
 	})
 }
 
-// MirrorStamps is like [MirrorBatch], but returns each node's zxids and age, as a znode.DeltaStamp,
-// starting at the path next.
+// MirrorStamps is like [MirrorBatchWithLeases], but returns each node's zxids and age, as a
+// znode.DeltaStamp, starting at the path next.
 func MirrorStamps(ctx context.Context, c *client.Client, path string, source wire.Cluster, next string) (wire.MirrorBatch, error) {
 	return changes(ctx, c, &wire.Request{Kind: wire.Changes, Path: path, Source: source, After: next, Stamps: true})
 }

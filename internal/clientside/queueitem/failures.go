@@ -16,8 +16,7 @@ import (
 )
 
 // An item's errors are in the TTL node ORIGIN/.errors/NAME. That path depends only on the ID, so the
-// node stays in place when the item moves. Since feature level 16, a write that needs its space
-// evicts it.
+// node stays in place when the item moves. A write that needs its space evicts it.
 const (
 	failuresMax      = 5
 	failureBytesMax  = 1 << 10

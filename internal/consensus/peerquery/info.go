@@ -42,8 +42,6 @@ type Info struct {
 	Release     string `json:"release,omitempty"`
 	NewestLevel uint64 `json:"newest_level,omitempty"`
 	Level       uint64 `json:"level,omitempty"`
-	// ReadIndex is always set. Servers of 0.10.0 send no read index queries without it.
-	ReadIndex bool `json:"read_index,omitempty"`
 	// Sync is how long the server currently takes to sync its log. Zero: unknown.
 	Sync time.Duration `json:"sync_ns,omitempty"`
 	// ApplyLag is how long committed entries currently wait there to be applied. Zero: unknown.

@@ -23,7 +23,7 @@ func confirming(t *testing.T, id uint64, change ...func(*Config)) (*Transport, s
 	listener := listen(t)
 	addr := listener.Addr().String()
 	tr, _ := bareTransport(t, listener, nil, id, nil, func(peerquery.Question) peerquery.Answer {
-		return peerquery.Answer{Replica: id, Info: &peerquery.Info{RaftAddr: addr, ReadIndex: true}}
+		return peerquery.Answer{Replica: id, Info: &peerquery.Info{RaftAddr: addr}}
 	}, append([]func(*Config){func(c *Config) { c.ReadIndex = func() readindex.Answer { return leading } }}, change...)...)
 	return tr, addr
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 func TestRaiseSecuredAppliesOnlyToNewClusterAtItsLevel(t *testing.T) {
@@ -11,9 +12,11 @@ func TestRaiseSecuredAppliesOnlyToNewClusterAtItsLevel(t *testing.T) {
 		levels []Level // successive raises; only the last one asks for logins
 		want   bool
 	}{
-		"new":          {[]Level{LevelNewest}, true},
-		"new at floor": {[]Level{LevelFloor}, false},
-		"upgraded":     {[]Level{LevelFloor, LevelNewest}, false},
+		"new":                    {[]Level{LevelNewest}, true},
+		"new at floor":           {[]Level{LevelFloor}, true},
+		"too old":                {[]Level{feature.SecuredStart - 1}, false},
+		"upgraded":               {[]Level{LevelFloor, LevelNewest}, false},
+		"empty, below the floor": {[]Level{feature.Founded, LevelFloor}, false},
 	} {
 		s := New()
 		for i, to := range c.levels {

@@ -19,6 +19,9 @@ const (
 	LevelNewest = feature.Newest
 )
 
+// FloorRelease is the release whose newest level is [LevelFloor].
+const FloorRelease = feature.FloorRelease
+
 // LevelChanges tells operators what [LevelNewest] changes.
 const LevelChanges = feature.Changes
 
@@ -41,8 +44,8 @@ func (id ClusterID) short() uint32 { return binary.BigEndian.Uint32(id[len(id)/2
 // Level returns the feature level of the cluster.
 func (s *State) Level() Level { return s.level }
 
-// IsNew reports whether the cluster has neither reached [LevelFloor] nor applied a transaction.
-func (s *State) IsNew() bool { return s.level < LevelFloor && s.zxid == 0 }
+// IsNew reports whether the cluster has neither reached [feature.Founded] nor applied a transaction.
+func (s *State) IsNew() bool { return !s.has(feature.Founded) && s.zxid == 0 }
 
 // MayHaveHistory reports whether the change history may follow the state in a snapshot.
 func (s *State) MayHaveHistory() bool { return s.has(feature.History) }

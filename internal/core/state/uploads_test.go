@@ -126,7 +126,7 @@ func TestUploadCommandsHaveNoEffectBelowTheirLevel(t *testing.T) {
 	r := newReplicaAt(t, feature.Parts-1)
 	before := r.s.Digest()
 	r.upload(1, "", "", largeCreate(1, "/a"))
-	if AcceptsParts(r.s.Level()) || r.s.Digest() != before {
+	if r.s.Digest() != before {
 		t.Error("an upload was opened")
 	}
 }

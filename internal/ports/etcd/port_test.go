@@ -68,29 +68,14 @@ func TestOtherProtocolsChangeKeysAndLeases(t *testing.T) {
 	})
 }
 
-func atLevel15(c *server.Config) { c.HoldLevel = true }
-
-func TestKeyWithChildFromLevel15IsKept(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		c := start(t, 1, atLevel15)
-		e, native, ctx := c.etcd(0), c.Client(t), c.ctx
-		must(e.Put(ctx, "parent", ""))
-		must(native.Multi(ctx, client.CreateOp("/etcd/keys/parent/child", nil)))
-		c.wantError(errorOf(e.Delete(ctx, "parent")), "not empty")
-		c.wantError(errorOf(e.Put(ctx, "parent", "", clientv3.WithLease(must(e.Grant(ctx, 60)).ID))), "without children")
-	})
-}
-
 func TestExplainTellsLeasesFromSessions(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := start(t, 1, atLevel15) // at which a session can still own a key
+		c := start(t, 1)
 		e, native, ctx := c.etcd(0), c.Client(t), c.ctx
 		id := must(e.Grant(ctx, 60)).ID
 		must(e.Put(ctx, "a", "", clientv3.WithLease(id)))
-		_, _, err := native.Create(ctx, "/etcd/keys/b", nil, client.Ephemeral())
-		must(0, err)
 		claims := must(recipes.Explain(ctx, native, "/etcd/keys")).Claims
-		if a, b := claims[0], claims[1]; a.Lease != fmt.Sprintf("/etcd/leases/%016x", id) || a.Ended || b.Lease != "" || b.Session.ID != native.Session().ID {
+		if a := claims[0]; a.Lease != fmt.Sprintf("/etcd/leases/%016x", id) || a.Ended {
 			t.Errorf("the claims are %+v", claims)
 		}
 

@@ -50,19 +50,6 @@ func TestLargePutIsReplicatedOnceOverNarrowLink(t *testing.T) {
 	})
 }
 
-// A server of 0.10.0 can replay only a key under which the set has the value.
-func TestLargePutSendsNoProbeAtLevel15(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		log := new(narrowLog)
-		cluster := servertest.StartVirtual(t, 1, log.install, func(c *server.Config) { c.HoldLevel = true })
-		large := strings.Repeat("x", 50_000)
-		serve(t, cluster, 0).expect(t, 201, "PUT /v1/nodes/a", large, "Idempotency-Key: create")
-		if copies := log.bytes.Load() / int64(len(large)); copies != 2 {
-			t.Errorf("the value was replicated %d times", copies)
-		}
-	})
-}
-
 func TestLargePutAppliesOnceWhetherOrNotNodeExisted(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		_, sites := upToDate(t, 1)

@@ -66,8 +66,8 @@ type ownSessionJSON struct {
 }
 
 // Only the arrival of a request renews a session, because an open connection does not prove that
-// its client is running. Servers of 0.10.0 follow that rule only if the session was opened with
-// renew=requests and its secret has the suffix, so both are needed during a rolling upgrade.
+// its client is running. Clients of 0.11.0 still ask for that with renew=requests, and the secrets
+// that its servers issued end in secretSuffix.
 const (
 	renewRequests = "requests"
 	secretSuffix  = "~r"
@@ -138,7 +138,6 @@ func postSession(r *request) error {
 	if err != nil {
 		return err
 	}
-	secret = append(secret, secretSuffix...)
 	if r.prefers(mediaText, mediaJSON) {
 		return r.replyText(http.StatusCreated, string(secret)+"\n")
 	}

@@ -70,34 +70,6 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-func TestUpgradedClusterKeepsPublishing(t *testing.T) {
-	for _, revoked := range []bool{false, true} {
-		super := filepath.Join(t.TempDir(), "super")
-		must := func(err error) {
-			t.Helper()
-			if err != nil {
-				t.Fatal(err)
-			}
-		}
-		must(os.WriteFile(super, []byte("root:first"), 0o600))
-		s := start(t, 1, func(c *server.Config) { c.SuperUserFile, c.HoldLevel = super, true })
-		s.client = s.Client(t, func(c *client.Config) { c.User, c.Password = "root", client.NewSecret("first") })
-		must(admin.Require(t.Context(), s.client, true))
-		s.put(t, "web", "web-1", instance(1))
-		want := "10.0.0.1"
-		s.await(t, "web.service.coxswain A", want)
-		if revoked {
-			want = "NXDOMAIN"
-			must(admin.PublishDNS(t.Context(), s.client, false))
-			s.await(t, "web.service.coxswain A", want)
-		}
-		must(s.Server(0).RaiseLevel(t.Context(), 16))
-		if got := s.Server(0).Published([]string{"/services/web/web-1"}); got[0] == revoked {
-			t.Errorf("revoked %t: published after the raise: %t", revoked, got[0])
-		}
-	}
-}
-
 func TestTagTakesPrecedenceOverEqualID(t *testing.T) {
 	s := start(t, 1)
 	s.put(t, "db", "primary", `{"address":"10.0.0.1:80"}`)

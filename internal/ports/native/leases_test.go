@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/keyspace"
 	"github.com/coxswain-io/coxswain/internal/core/kv"
 	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -248,8 +249,8 @@ func TestLeasedKeysModel(t *testing.T) {
 	}
 }
 
-func TestRestoreAtFloorKeepsLeasedKeys(t *testing.T) {
-	c := newCluster(t, 1, state.LevelFloor)
+func TestRestoreOfOlderLevelKeepsLeasedKeys(t *testing.T) {
+	c := newCluster(t, 1, feature.MovedLeases-1)
 	c.etcd(kv.Op{Kind: kv.Grant, Lease: 7, TTL: 100})
 	c.etcd(putKey("token", 7, nil))
 	c.wait(60)
@@ -307,7 +308,7 @@ func TestFreezeDistinguishesLocksFromLeasedKeys(t *testing.T) {
 		{state.LevelNewest, "/etcd", "token", true, false},
 		{state.LevelNewest, "/etcd", "lock/7", true, true},
 		{state.LevelNewest, "/etcd", "token", false, true},
-		{state.LevelFloor, "/etcd", "token", true, true},
+		{feature.MovedLeases - 1, "/etcd", "token", true, true},
 		{state.LevelNewest, "/etcd/keys", "token", true, true},
 	} {
 		for _, release := range []kv.Op{{Kind: kv.Revoke, Lease: 7}, {Kind: kv.Delete, Span: kv.Span{Key: test.key}}} {

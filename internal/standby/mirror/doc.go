@@ -16,7 +16,7 @@
 //   - The checkpoint has a zxid and a path, Next. The nodes that sort before Next equal the
 //     source's as of that zxid, apart from ephemeral nodes and the nodes' zxids. If Next is empty,
 //     that holds for the whole subtree. Leased etcd keys count as ephemeral only if they contend for a
-//     lock, or if a cluster is below feature level 16.
+//     lock.
 //   - A batch applies only at the checkpoint where it starts, and so at most once.
 //   - Nothing else changes the subtree until it is promoted, and no batch applies afterwards.
 //   - A standby with the same quotas and limits as its source can always catch up, if necessary by
@@ -60,8 +60,8 @@
 // # Failover
 //
 // [FailOver] records in the target that it replaces its source, in the transaction that begins the
-// promotion. [Promote] does not, and neither does a cluster below feature level 16. A mirror keeps
-// running after either, and reads both clusters' records once a second:
+// promotion. [Promote] does not. A mirror keeps running after either, and reads both clusters'
+// records once a second:
 //
 //	promoted target    source                                the mirror
 //	any                does not respond                      retries
@@ -82,7 +82,7 @@
 // A standby stores each key's revisions in the source, and each lease's deadline (see znode.Origin).
 // The last step of a promotion ranks the keys by those revisions, and replaces every lease by one with
 // a new ID and the remaining time. That step handles all keys at once. A mirror whose checkpoint
-// predates feature level 16 copies the keys again once both clusters have that level.
+// predates feature level 16 copies the keys again.
 // TestLeasedKeysModel in internal/ports/native checks this.
 //
 // # Limits

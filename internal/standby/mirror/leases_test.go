@@ -10,9 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/ports/etcd"
-	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -24,8 +22,8 @@ type etcdSite struct {
 	side Side
 }
 
-func startEtcdSite(t *testing.T, holdLevel bool) etcdSite {
-	cluster := servertest.Start(t, 1, func(c *server.Config) { c.EtcdAddr, c.HoldLevel = "127.0.0.1:0", holdLevel })
+func startEtcdSite(t *testing.T) etcdSite {
+	cluster := servertest.Start(t, 1, func(c *server.Config) { c.EtcdAddr = "127.0.0.1:0" })
 	port := etcd.Serve(cluster.Server(0).Etcd(), zerolog.Nop())
 	t.Cleanup(func() { port.Close(t.Context()) })
 	site := etcdSite{cluster, protocols["etcd"](t, []string{cluster.Server(0).EtcdAddr()}).(etcdClient).Client, sideOf(configOf(cluster))}
@@ -72,7 +70,7 @@ func (s etcdSite) wantQueue(t *testing.T, old clientv3.LeaseID) clientv3.LeaseID
 
 func TestSwitchMovesLeasedKeysWithoutWaiting(t *testing.T) {
 	t.Parallel()
-	east, west := startEtcdSite(t, false), startEtcdSite(t, false)
+	east, west := startEtcdSite(t), startEtcdSite(t)
 	lease := east.fill(t)
 	m := &Mirror{Source: east.side, Target: west.side, Timeout: time.Minute, Notify: func(e Event) {
 		if e.Kind == "stays-behind" {
@@ -84,31 +82,4 @@ func TestSwitchMovesLeasedKeysWithoutWaiting(t *testing.T) {
 	lease = west.wantQueue(t, lease)
 	must(t, m.Reversed().Switch(t.Context(), Patience{Wait: WaitDefault}))
 	east.wantQueue(t, lease)
-}
-
-func TestMirrorAddsLeasesOnceStandbyHasLevel(t *testing.T) {
-	t.Parallel()
-	source, target := startEtcdSite(t, false), startEtcdSite(t, true)
-	lease := source.fill(t)
-	running, to := start(t, source.side, target.side), target.Client(t)
-	running.await(t, "leased keys and order of revisions would be lost")
-	if got, err := target.etcd.Get(t.Context(), "", clientv3.WithPrefix()); err != nil || got.Count != 2 {
-		t.Fatalf("the standby has %v, want the keys without a lease: %v", got, err)
-	}
-	m := &Mirror{Source: source.side, Target: target.side, Timeout: time.Minute, Notify: func(Event) {}}
-	if err := m.Switch(t.Context(), Patience{Wait: WaitDefault}); !errors.Is(err, ErrHolders) {
-		t.Fatalf("a switch-over that would lose the key: %v", err)
-	}
-
-	must(t, target.Server(0).RaiseLevel(t.Context(), uint64(state.LevelNewest)))
-	testkit.Eventually(t, "a copy with leases", func() bool {
-		record, err := Find(t.Context(), to, "/etcd")
-		return err == nil && record.Checkpoint.Leases && record.Checkpoint.Complete()
-	})
-	if left, err := target.etcd.TimeToLive(t.Context(), lease); err != nil || left.TTL < dayTTL-600 {
-		t.Errorf("the standby's lease has %+v: %v", left, err)
-	}
-	_, err := Promote(t.Context(), to, "/etcd", SequenceGapDefault, false, time.Minute)
-	must(t, err)
-	target.wantQueue(t, lease)
 }

@@ -262,7 +262,7 @@ func TestLagIncludesDelayOfBatchInTarget(t *testing.T) {
 		m := &Mirror{Source: sideOf(configOf(p.source)), Target: sideOf(configOf(p.target)), Timeout: time.Minute}
 		const delay = 2 * time.Second
 		must(t, m.connected(t.Context(), func(l *link, ctx context.Context) error {
-			l.readTargetLevel(ctx) // so that the delay falls on the batch
+			must(t, l.checkTargetLevel(ctx)) // so that the delay falls on the batch
 			p.target.HoldSession(l.target.Session().ID)
 			time.AfterFunc(delay, func() { p.target.ReleaseSession(l.target.Session().ID) })
 			return l.start(ctx, wire.MirrorStart, 0)

@@ -131,13 +131,12 @@ func (l *link) protect(ctx context.Context, failure error) bool {
 		what = l.Target.Path + " at " + what
 		err = l.send(ctx, wire.MirrorCommand{Action: wire.MirrorClose})
 	}
-	switch {
-	case err == nil:
-		l.Notify(Event{"access", what + " now requires logins, because its source does" + advice})
-	case !errors.Is(err, client.ErrUnimplemented): // at level 15, failure names the remedy
+	if err != nil {
 		l.Notify(Event{"access", fmt.Sprintf("cannot require logins in %s: %v", what, err)})
+		return false
 	}
-	return err == nil
+	l.Notify(Event{"access", what + " now requires logins, because its source does" + advice})
+	return true
 }
 
 // keepPublishing gives a standby that is about to require logins its source's [access.DNSRole],

@@ -47,8 +47,7 @@ func Promote(ctx context.Context, c *client.Client, path string, sequenceGap int
 }
 
 // FailOver is like [Promote], but also records that the subtree replaces its source, which a mirror
-// then makes read-only. Below feature level 16 nothing is recorded, and the result's Failover field
-// is false.
+// then makes read-only.
 func FailOver(ctx context.Context, c *client.Client, path string, sequenceGap int64, force bool, timeout time.Duration) (wire.MirrorState, error) {
 	return completePromotion(ctx, c, wire.MirrorCommand{Path: path, Force: force, Failover: true}, sequenceGap, timeout)
 }

@@ -11,9 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
-	"github.com/coxswain-io/coxswain/internal/standby"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
-	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -197,24 +195,6 @@ func writable(t *testing.T, cluster *servertest.Cluster) bool {
 	}
 	must(t, c.Close(t.Context()))
 	return err == nil
-}
-
-func TestFailoverAtLevel15IsOnlyReported(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		p := newPair(t)
-		p.target = servertest.StartVirtual(t, 1, func(c *server.Config) { c.HoldLevel = true })
-		p.to = p.target.Client(t)
-		m := p.mirror(t)
-		p.start(t)
-		record, err := FailOver(t.Context(), p.to, root, 0, false, time.Minute)
-		if err != nil || record.Failover {
-			t.Fatalf("FailOver returns %+v, %v", record, err)
-		}
-		awaitState(t, p.to, standby.Split)
-		create(t, p.from, root+"/writable")
-		must(t, m.Supersede(t.Context(), false))
-		wantReadOnly(t, p.from, "its data has moved")
-	})
 }
 
 func TestFailoverRecordSurvivesRestores(t *testing.T) {

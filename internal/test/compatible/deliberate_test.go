@@ -13,6 +13,9 @@ var deliberate = []string{
 	// Removed, because no other package used them.
 	"client.PreferLeaves", "recipes.Queue.CancelThrough", "recipes.Queue.RetryOps",
 
+	// Its last parameter applied only at feature level 15.
+	"access.Table.Publishes",
+
 	// Unstable, because they exist for the ports and cox.
 	"recipes.CommitFunc", "recipes.CommitWith", "recipes.Delivery.PutBack",
 	"recipes.Election.Enter", "recipes.Election.Join", "recipes.ErrNotRegistered",

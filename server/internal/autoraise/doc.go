@@ -3,7 +3,6 @@
 //	Condition                                      The server reports
 //	an operator has held the level                 held
 //	its record is unreadable                       waiting
-//	it applied obsolete use within the delay       waiting
 //	it is a standby of a source at a lower level   waiting
 //	such a standby was promoted within the delay   pending, with the time left
 //	it was upgraded within the delay               pending, with the time left
@@ -14,5 +13,6 @@
 //
 // The record is a file in each data directory. It cannot be part of the replicated state, because
 // the previous release must apply the same log for as long as a rollback is possible. Servers copy a
-// hold from each other, so that it outlasts the replacement of the server that received it.
+// hold from each other, so that it outlasts the replacement of the server that received it. A hold
+// applies to the raise to one level, and ends when the cluster reaches that level.
 package autoraise

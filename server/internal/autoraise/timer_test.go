@@ -29,7 +29,7 @@ func TestTimerMatchesModel(t *testing.T) {
 	for seed := range uint64(20) {
 		rng, dir := rand.New(rand.NewPCG(seed, 0)), t.TempDir()
 		now, starts := epoch, uint64(1+rng.IntN(3))
-		upgraded, used, held := now, time.Time{}, false
+		upgraded, held := now, false
 		timer := Open(dir, 16, starts, day, now)
 		for step := range 25 {
 			save(t, timer)
@@ -38,9 +38,6 @@ func TestTimerMatchesModel(t *testing.T) {
 			case n == 0:
 				timer.Hold()
 				held = true
-			case n < 4:
-				timer.NoteObsoleteUse("old client", now)
-				used = now
 			case n < 8: // the previous release ran in between
 				starts += 2
 				timer, upgraded = Open(dir, 16, starts, day, now), now
@@ -51,18 +48,15 @@ func TestTimerMatchesModel(t *testing.T) {
 			want := health.Raise{To: 16, State: health.RaisePending, InSeconds: int64(max(0, day-now.Sub(upgraded)).Seconds())}
 			if held {
 				want = health.Raise{To: 16, State: health.RaiseHeld}
-			} else if now.Sub(used) < day {
-				want = health.Raise{To: 16, State: health.RaiseWaiting}
 			}
 			got := *timer.Report(1, now)
-			got.Reason = ""
 			if got != want {
 				t.Fatalf("seed %d, step %d: got %+v, want %+v", seed, step, got, want)
 			}
 			seen[got.State]++
 		}
 	}
-	if len(seen) != 3 {
+	if len(seen) != 2 {
 		t.Errorf("the runs reached only %v", seen)
 	}
 }

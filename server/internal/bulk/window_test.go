@@ -45,7 +45,7 @@ func (l *link) commit(bytes int) {
 func (l *link) write(w *Window, bytes int) time.Duration {
 	began := time.Now()
 	var commits sync.WaitGroup
-	for r := (Request{Bytes: bytes, Divisible: true}); r.Bytes > 0; {
+	for r := (Request{Bytes: bytes}); r.Bytes > 0; {
 		p := w.Admit(r)
 		if p == nil {
 			<-w.Opened()
@@ -69,20 +69,17 @@ func TestWindowAdmits(t *testing.T) {
 		request  Request
 		want     int
 	}{
-		"fits":                          {size / 2, Request{Bytes: size / 2, Divisible: true}, size / 2},
-		"fits later":                    {size / 2, Request{Bytes: size, Divisible: true}, 0},
-		"two windows, alone":            {0, Request{Bytes: 2 * size, Divisible: true}, 2 * size},
-		"two windows, not alone":        {1, Request{Bytes: 2 * size, Divisible: true}, sizeMin},
-		"first part":                    {0, Request{Bytes: 2*size + 1, Divisible: true}, size},
-		"later part":                    {size / 2, Request{Bytes: size, Divisible: true, Started: true}, sizeMin},
-		"no capacity for a part":        {size - sizeMin + 1, Request{Bytes: megabyte, Divisible: true}, 0},
-		"part leaves the header":        {size - sizeMin, Request{Bytes: sizeMin + 1, Divisible: true, Started: true}, sizeMin - 127},
-		"disconnected":                  {size, Request{Bytes: 7 * size, Divisible: true, Disconnected: true}, 7 * size},
-		"disconnected, largest":         {size, Request{Bytes: disconnectedBytesMin - size, Divisible: true, Disconnected: true}, disconnectedBytesMin - size},
-		"disconnected, too large":       {size + 1, Request{Bytes: disconnectedBytesMin - size, Divisible: true, Disconnected: true}, 0},
-		"below the level, alone":        {0, Request{Bytes: megabyte}, megabyte},
-		"below the level, not alone":    {1, Request{Bytes: megabyte}, 0},
-		"below the level, fits as well": {1, Request{Bytes: size - 1}, size - 1},
+		"fits":                    {size / 2, Request{Bytes: size / 2}, size / 2},
+		"fits later":              {size / 2, Request{Bytes: size}, 0},
+		"two windows, alone":      {0, Request{Bytes: 2 * size}, 2 * size},
+		"two windows, not alone":  {1, Request{Bytes: 2 * size}, sizeMin},
+		"first part":              {0, Request{Bytes: 2*size + 1}, size},
+		"later part":              {size / 2, Request{Bytes: size, Started: true}, sizeMin},
+		"no capacity for a part":  {size - sizeMin + 1, Request{Bytes: megabyte}, 0},
+		"part leaves the header":  {size - sizeMin, Request{Bytes: sizeMin + 1, Started: true}, sizeMin - 127},
+		"disconnected":            {size, Request{Bytes: 7 * size, Disconnected: true}, 7 * size},
+		"disconnected, largest":   {size, Request{Bytes: disconnectedBytesMin - size, Disconnected: true}, disconnectedBytesMin - size},
+		"disconnected, too large": {size + 1, Request{Bytes: disconnectedBytesMin - size, Disconnected: true}, 0},
 	} {
 		w := (&link{}).newWindow()
 		if tc.inFlight > 0 {
@@ -199,7 +196,7 @@ func TestWindowRemembersNarrowLinkBehindShaper(t *testing.T) {
 				if limit := time.Second + l.transfer(burst); l.backlog > limit {
 					t.Errorf("with a burst of %d bytes after %v, a renewal waits for %v", burst, idle, l.backlog)
 				}
-				if w.AdmitWhole(Request{Bytes: megabyte, Divisible: true, Disconnected: true}) != nil {
+				if w.AdmitWhole(Request{Bytes: megabyte, Disconnected: true}) != nil {
 					t.Error("a disconnected client's megabyte was admitted")
 				}
 			})
@@ -218,7 +215,7 @@ func TestWindowForgetsOneStall(t *testing.T) {
 		}
 		l.write(w, 10_000)
 		time.Sleep(2 * staleAfter)
-		if w.AdmitWhole(Request{Bytes: megabyte, Divisible: true, Disconnected: true}) == nil {
+		if w.AdmitWhole(Request{Bytes: megabyte, Disconnected: true}) == nil {
 			t.Error("a disconnected client's megabyte was not admitted")
 		}
 	})

@@ -139,7 +139,7 @@ func oldestChild(tree *znode.Tree, parent string) string {
 	return path
 }
 
-func randomAction(random *rand.Rand, level state.Level) action {
+func randomAction(random *rand.Rand) action {
 	a := action{user: random.IntN(oracleUsers)}
 	queue := oracleQueues[random.IntN(len(oracleQueues))]
 	items, consumers := queue+"/items", queue+"/consumers"
@@ -148,11 +148,7 @@ func randomAction(random *rand.Rand, level state.Level) action {
 	op := znode.Op{Path: node}
 	switch n := random.IntN(100); {
 	case n < 25:
-		prefix := "/500-"
-		if level == state.LevelFloor && random.IntN(3) == 0 {
-			prefix = "/job-" // such a name makes a queue only at this level
-		}
-		op = znode.Op{Kind: znode.OpCreate, Path: items + prefix, Mode: znode.ModePersistentSequential, Flags: znode.CreateContainers}
+		op = znode.Op{Kind: znode.OpCreate, Path: items + "/500-", Mode: znode.ModePersistentSequential, Flags: znode.CreateContainers}
 		if n == 0 {
 			op.ACL = private
 		}
@@ -192,7 +188,7 @@ func TestQueuesWithCapacityMatchOracle(t *testing.T) {
 					t.Fatalf("seed %d, step %d: events while idle are %q, want %q", seed, step, got, want)
 				}
 			}
-			a := randomAction(random, level)
+			a := randomAction(random)
 			wantCode, wantEvents := oracle.do(a)
 			if code, events := newest.do(a); code != wantCode || !slices.Equal(events, wantEvents) {
 				t.Fatalf("seed %d, step %d: got %v %q, want %v %q", seed, step, code, events, wantCode, wantEvents)
@@ -213,58 +209,4 @@ func (s *site) queuesBelow(path string) (queues []string) {
 		return true
 	})
 	return queues
-}
-
-// forgetReaped deletes the queues that other has reaped below path, if it has none left there, and
-// likewise for the ancestors. A container without a queue below it goes once it is
-// empty. So the reaper cannot protect settings that were added after it removed the last queue, nor
-// those of a container whose last queue a user has deleted.
-func (s *site) forgetReaped(path string, other *site) {
-	for ; path != "/"; path = nodepath.Parent(path) {
-		if len(other.queuesBelow(path)) > 0 {
-			return
-		}
-		for _, items := range s.queuesBelow(path) {
-			s.do(action{op: func(*znode.Tree) znode.Op { return znode.Op{Kind: znode.OpDelete, Path: items} }})
-		}
-	}
-}
-
-// The oracle repeats each action that succeeds without capacity, so its tree also has the reaped queues.
-func TestQueuesWithoutCapacityLoseNothingAtLevel15(t *testing.T) {
-	reaped := 0
-	for seed := range uint64(oracleSeeds) {
-		random := rand.New(rand.NewPCG(seed, 15))
-		oracle, newest := newSite(t, state.LevelFloor), newSite(t, state.LevelFloor)
-		newest.freeBytes = 0
-		for step := range oracleSteps {
-			if random.IntN(8) == 0 {
-				oracle.reapAllButQueues()
-				newest.idle(step)
-				reaped += len(oracle.queuesBelow("/")) - len(newest.queuesBelow("/"))
-			}
-			a := randomAction(random, state.LevelFloor)
-			if code, _ := newest.do(a); code == wire.CodeOK {
-				op := a.op(oracle.st.Tree())
-				if code, _ := oracle.do(a); code != wire.CodeOK {
-					t.Fatalf("seed %d, step %d: %v %s succeeds, but the oracle returns %v", seed, step, op.Kind, op.Path, code)
-				}
-				if op.Kind == znode.OpDeleteTree || op.Kind == znode.OpSet || op.Kind == znode.OpSetACL {
-					oracle.forgetReaped(op.Path, newest)
-				}
-			}
-			oracle.st.Tree().Walk("/", "", func(want *znode.Node) bool {
-				got := newest.st.Tree().Get(want.Path())
-				lostData := len(want.Data()) > 0 && (got == nil || len(got.Data()) == 0)
-				lostACL := want.Stat().Aversion > 0 && (got == nil || !slices.Equal(got.ACL(), want.ACL()))
-				if lostData || lostACL {
-					t.Fatalf("seed %d, step %d: got %s, want %s", seed, step, describe(got), describe(want))
-				}
-				return true
-			})
-		}
-	}
-	if reaped == 0 {
-		t.Error("no queue was reaped")
-	}
 }

@@ -75,7 +75,7 @@ func TestQueueIsRecognizedByItsItems(t *testing.T) {
 			}
 			for _, when := range []string{"before", "after"} {
 				l.run(3000)
-				if l.exists("/q") != test.kept || !test.kept && len(l.guesses.contents) > 0 {
+				if l.exists("/q") != test.kept {
 					t.Errorf("level %d, %s, %s a restart: want kept = %t", level, test.children[0].Path, when, test.kept)
 				}
 				l.restart()
@@ -84,7 +84,7 @@ func TestQueueIsRecognizedByItsItems(t *testing.T) {
 	}
 }
 
-func TestForeignItemsMakeQueueOnlyAtLevel15(t *testing.T) {
+func TestForeignItemsMakeNoQueue(t *testing.T) {
 	for _, level := range []state.Level{state.LevelFloor, state.LevelNewest} {
 		for _, acl := range []access.List{nil, readOnly} {
 			l := newLeader(t, level)
@@ -92,8 +92,8 @@ func TestForeignItemsMakeQueueOnlyAtLevel15(t *testing.T) {
 			put.ACL = acl
 			l.write(0, put, remove(put.Path))
 			l.run(3000)
-			if l.exists("/q") != (level == state.LevelFloor) {
-				t.Errorf("level %d, ACL %v: the container exists: %t", level, acl, l.exists("/q"))
+			if l.exists("/q") {
+				t.Errorf("level %d, ACL %v: the container stays", level, acl)
 			}
 		}
 	}
@@ -108,23 +108,6 @@ func TestTTLNodeExpiresBelowConfiguredContainer(t *testing.T) {
 	l.run(4000)
 	if l.exists("/jobs/7") || !l.exists("/jobs/plain") {
 		t.Error("want only the TTL node to go")
-	}
-}
-
-func TestStrayChildAfterRestartLosesNoSettings(t *testing.T) {
-	for _, configured := range []bool{false, true} {
-		l := newLeader(t, state.LevelFloor)
-		l.finish("/q")
-		if configured {
-			l.write(0, znode.Op{Kind: znode.OpSetACL, Path: "/q/items", ACL: readOnly})
-		}
-		l.restart()
-		l.restored = l.zxid
-		l.write(0, create("/q/items/stray", znode.ModePersistent), remove("/q/items/stray"))
-		l.run(3000)
-		if l.exists("/q") != configured {
-			t.Errorf("with an ACL: %t; stays: %t", configured, l.exists("/q"))
-		}
 	}
 }
 
@@ -186,28 +169,6 @@ func TestDeletedAndPermanentQueuesDisplaceNoOthers(t *testing.T) {
 	l.run(3000)
 	if !l.exists("/idle/items") || len(l.spares.byPath) != 1 {
 		t.Errorf("%d spare queues, want only the idle one", len(l.spares.byPath))
-	}
-}
-
-func TestFinishedQueuesGoBelowConfiguredContainer(t *testing.T) {
-	const queues = 4 * scanMax
-	l := newLeader(t, state.LevelFloor)
-	l.write(0, znode.Op{Kind: znode.OpCreate, Path: "/app/replies", Mode: znode.ModeContainer, Flags: znode.CreateContainers, ACL: readOnly})
-	l.finishQueues("/app/replies", queues)
-	l.run(4000)
-	if left := l.st.Tree().Len(); left != 2+2*(spareQueuesMax+1) {
-		t.Errorf("%d nodes remain, want the spare queues and one anchor", left)
-	}
-	l.write(0, create("/app/replies/lock", znode.ModeEphemeral))
-	l.freeBytes = 0
-	for range 2 {
-		l.run(4000)
-		l.restart()
-	}
-	l.write(0, remove("/app/replies/lock"))
-	l.run(4000)
-	if left := l.st.Tree().Len(); left != 4 {
-		t.Errorf("%d nodes remain without capacity, want the two containers and one anchor", left)
 	}
 }
 

@@ -141,7 +141,7 @@ func TestRemovalsRaceWithWrites(t *testing.T) {
 			if step%50 == 0 {
 				s.capacity = []int64{0, s.st.Footprint() + 1500}[random.IntN(2)]
 			}
-			a, late := randomAction(random, state.LevelNewest), state.Batch{}
+			a, late := randomAction(random), state.Batch{}
 			if expired := s.st.Tree().Expired(0, 100); len(expired) > 0 && random.IntN(6) == 0 {
 				for _, e := range expired {
 					late.Reap(e)

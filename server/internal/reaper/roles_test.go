@@ -22,6 +22,9 @@ func setACL(path string, acl access.List) znode.Op {
 }
 
 // The container /c keeps its role through everything that happens before its last child goes.
+// beforeRoles is the last feature level at which containers have no roles.
+const beforeRoles state.Level = 15
+
 func TestRoleDecidesRemoval(t *testing.T) {
 	child := create("/c/child", znode.ModePersistent)
 	protected := child
@@ -57,14 +60,14 @@ func TestRoleDecidesRemoval(t *testing.T) {
 			},
 			"raise": func(s *site) *site {
 				var b state.Batch
-				b.Raise(state.LevelFloor, state.LevelNewest, state.ClusterID{1})
+				b.Raise(beforeRoles, state.LevelNewest, state.ClusterID{1})
 				s.apply(&b)
 				return s
 			},
 		} {
 			level := state.LevelNewest
 			if event == "raise" {
-				level = state.LevelFloor
+				level = beforeRoles
 			}
 			s := newSite(t, level)
 			s.must(s.multi(0, test.ops...))
@@ -203,13 +206,13 @@ func TestImportedEmptyQueueStays(t *testing.T) {
 	}
 }
 
-// Level 15 keeps the container's last queue, and thereby the container.
+// Level 15 kept the container's last queue, and thereby the container.
 func TestRaiseKeepsContainerWithSettingsAboveQueues(t *testing.T) {
 	for name, app := range map[string]znode.Op{
 		"data": {Data: []byte("settings")},
 		"ACL":  {ACL: access.List{{Perms: access.All &^ access.Admin, ID: readOnly[0].ID}}},
 	} {
-		s := newSite(t, state.LevelFloor)
+		s := newSite(t, beforeRoles)
 		app.Kind, app.Path, app.Mode = znode.OpCreate, "/app", znode.ModeContainer
 		s.must(s.multi(0, app))
 		s.finish("/app", 1)
@@ -224,28 +227,8 @@ func TestRaiseKeepsContainerWithSettingsAboveQueues(t *testing.T) {
 
 func (s *site) raise() {
 	var b state.Batch
-	b.Raise(state.LevelFloor, state.LevelNewest, state.ClusterID{1})
+	b.Raise(beforeRoles, state.LevelNewest, state.ClusterID{1})
 	s.apply(&b)
-}
-
-func TestWatchFromBeforeTheRaiseIsReplicatedAgain(t *testing.T) {
-	s := newSite(t, state.LevelFloor)
-	s.finish("/app", 1)
-	const items = "/app/0/items"
-	watch := func() bool { return s.Watch(s.st.Tree().Get(items)) }
-	if !watch() || watch() {
-		t.Fatal("only the first watch should be replicated")
-	}
-	s.raise()
-	if !watch() {
-		t.Fatal("the watch is not replicated, although the queue's role lacks it")
-	}
-	var b state.Batch
-	b.Watching(items)
-	s.apply(&b)
-	if watch() {
-		t.Error("the watch is replicated twice")
-	}
 }
 
 func TestLoadedLimiterGoesBesideZooKeeperPort(t *testing.T) {

@@ -26,7 +26,7 @@ func runNarrowLog(t *testing.T, test func(*narrowLog)) {
 
 func (l *narrowLog) hold(c *Client, bytes int) *Write {
 	send := func(p *bulk.Permit) { l.permits = append(l.permits, p) }
-	w := &Write{Cost: 1, Bytes: bytes, Divisible: true, Upload: &fakeUpload{send: send}, Propose: func(p *bulk.Permit) {
+	w := &Write{Cost: 1, Bytes: bytes, Upload: &fakeUpload{send: send}, Propose: func(p *bulk.Permit) {
 		l.done = append(l.done, bytes)
 		if p != nil {
 			send(p)
@@ -70,7 +70,7 @@ func TestLargeWriteIsPassedOnlyByUnorderedWrites(t *testing.T) {
 
 func TestLargeWriteWithUnusedPayloadNeedsNoPermit(t *testing.T) {
 	runNarrowLog(t, func(l *narrowLog) {
-		l.bulk.Admit(bulk.Request{Bytes: 1 << 20})
+		l.bulk.Admit(bulk.Request{Bytes: 1 << 20, Disconnected: true})
 		l.hold(new(Client), 1<<20).PayloadUnused = func() bool { return true }
 		l.step()
 		if len(l.done) != 1 || l.large != 0 || l.bulk.InFlight() != 1<<20 {

@@ -100,7 +100,7 @@ func TestSchedulerModel(t *testing.T) {
 			}
 			w := &Write{
 				Namespace: []string{"", "a", "b"}[random.IntN(3)], Cost: 1 + random.IntN(20), Bytes: bytes, Release: random.IntN(5) == 0, Propose: propose,
-				Divisible: seed%4 > 0, Upload: upload,
+				Upload: upload,
 			}
 			if permit, admitted := s.Admit(&c.Client, w); admitted {
 				propose(permit)
@@ -168,7 +168,7 @@ func TestTenantsThatWaitForPermitsLeaveWindowToSmallWrites(t *testing.T) {
 	for range 200 {
 		s.Hold(new(Client), &Write{Cost: 500, Bytes: 1 << 20})
 	}
-	s.bulk.Admit(bulk.Request{Bytes: 1 << 20})
+	s.bulk.Admit(bulk.Request{Bytes: 1 << 20, Disconnected: true})
 	s.grant()
 	small := new(Client)
 	for i := range windowMin {
@@ -195,7 +195,7 @@ func TestSmallAndLargeWritesOfOneNamespaceHaveSeparateShares(t *testing.T) {
 func TestPipelinedLargeWritesKeepToTheirShare(t *testing.T) {
 	s := NewScheduler(func() time.Duration { return 0 }, newBulkWindow())
 	s.Contention.light.Store(1)
-	s.bulk.Admit(bulk.Request{Bytes: 1 << 20}).End(1 << 20) // widens the window
+	s.bulk.Admit(bulk.Request{Bytes: 1 << 20, Disconnected: true}).End(1 << 20) // widens the window
 	const tenants, cost = 4, windowMin / 8
 	for range tenants {
 		c := new(Client)

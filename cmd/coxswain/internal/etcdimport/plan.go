@@ -20,10 +20,10 @@ import (
 // Ready returns an error unless cl may import into a namespace, or into the shared keyspace if
 // namespace is empty. It writes nothing.
 func Ready(ctx context.Context, cl *client.Client, namespace string) error {
-	// This part belongs to no import. Lower feature levels take it for an empty request.
+	// This part belongs to no import, so the cluster must reject it.
 	switch err := plumbing.ImportPart(ctx, cl, &wire.ImportPart{Keyspace: keyspace.Root(namespace), Part: math.MaxUint64}); {
 	case err == nil:
-		return errors.New("an import from etcd needs feature level 16; see coxswain members level")
+		return errors.New("the cluster cannot import from etcd; upgrade its servers")
 	case errors.Is(err, client.ErrMismatch):
 		return nil
 	case errors.Is(err, client.ErrBadArguments):

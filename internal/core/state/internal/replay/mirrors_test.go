@@ -93,7 +93,7 @@ func (r *run) randomMirrorCommand(root string) wire.MirrorCommand {
 	}
 	c := r.mirrorCommand(action, root)
 	c.Force, c.KeepVersions, c.Problem = r.oneIn(2), r.oneIn(2), pick(r, "", "problem")
-	c.Failover = r.level >= state.LevelNewest && c.Problem == ""
+	c.Failover = r.level >= 16 && c.Problem == ""
 	c.SequenceGap = mostly(r, pick[int64](r, 0, 1_000_000_000), -1, 1_000_000_001)
 	c.Settled, c.RequestedMS = mostly(r, c.Settled, m.Settled, 1), mostly(r, c.RequestedMS, -1, math.MaxInt64)
 	b := &c.Batch
