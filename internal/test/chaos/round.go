@@ -76,9 +76,6 @@ func (r *run) round(ctx context.Context, n int) (found []string, err error) {
 	}
 	found = append(found, r.checkResidents(ctx)...)
 	found = append(found, r.agree(ctx)...)
-	if recorded != nil {
-		recorded.Raised = r.raisesIn(n)
-	}
 	report := r.judge(recorded)
 	for _, v := range report.Violations {
 		found = append(found, v.Error())

@@ -15,10 +15,10 @@ import (
 )
 
 // TestInteropRaiseDuringTakeOver upgrades a cluster that is armed to take over from ZooKeeper. Old
-// data is raised to level 15 in that phase. The latest release is already there, and is raised to
-// level 16 instead; the others reach level 16 between the switch and the hand-back.
+// data is raised to the floor in that phase. The latest release is already there, and is raised to
+// the newest level instead; the others reach that level between the switch and the hand-back.
 func TestInteropRaiseDuringTakeOver(t *testing.T) {
-	const floorLevel, newestLevel = 15, 16
+	const floorLevel, newestLevel = 16, 17
 	starts := []struct {
 		commit string
 		level  uint64

@@ -19,7 +19,7 @@
 //   - TestChart: a kazoo client in another namespace keeps its lock through upgrades, scaling,
 //     rollbacks and a lost volume; restore and recovery.
 //   - TestChartUpgradeSteps: the same client keeps its lock while the previous release's open cluster
-//     is upgraded, first without its upgrade step, and then secured.
+//     is upgraded, raised and secured.
 //   - TestLostVolumes: all data volumes are deleted, and the manual's
 //     procedure restores the data and users.
 //   - TestChartStandby: the previous release's chart is upgraded in place, mirrors a subchart that

@@ -99,10 +99,6 @@ func TestChartStandby(t *testing.T) {
 	sh(t, cox+"set /app promoted")
 	await(t, cox+"status >/dev/null", "")
 
-	// The standby was installed by the previous release, so it can record the failover only once
-	// its level is raised.
-	sh(t, "kubectl exec coxswain-1 -- coxswain members level 16")
-	follow(t, "! "+promote)
 	sh(t, "kubectl -n default scale statefulset shop-coxswain --replicas 1")
 	await(t, "kubectl -n default exec shop-coxswain-1 -- cox mirror status | grep -c superseded", "1")
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/coxswain-io/coxswain/internal/core/state"
 )
 
 var kubernetesPrograms = []string{
@@ -191,30 +193,24 @@ func TestChart(t *testing.T) {
 }
 
 // TestChartUpgradeSteps upgrades the previous release's open cluster, which has a user, under a lock
-// holder. It first omits the upgrade step, then follows it, and finally secures the cluster.
+// holder. It then raises the level, and secures the cluster.
 func TestChartUpgradeSteps(t *testing.T) {
 	if !startKubernetes(t) {
 		return
 	}
 	sh(t, documented(t, "kubernetes.md", "secret generic coxswain-super-user"))
 	sh(t, "helm install coxswain $"+artifactsVariable+"/released/deploy/chart --wait --timeout 10m"+smallNode+
-		" --set image.repository=released,superUser.secretName=coxswain-super-user")
+		" --set image.repository=released,settings.allow-anonymous=true,superUser.secretName=coxswain-super-user")
 	const root = "kubectl exec -i coxswain-1 -- cox --user root --password-file /dev/stdin <password "
 	await(t, root+"role set jobs all /locks all /progress >/dev/null", "")
 	sh(t, root+"user add app jobs --no-password; "+root+"user add operator admin --no-password")
 	step := startHolder(t)
 
-	step("upgrade without the step", func() {
-		upgrade(t, "--set image.repository=coxswain")
-		await(t, `kubectl get pods -l app.kubernetes.io/name=coxswain -o jsonpath='{..lastState.terminated.exitCode}' | grep -ow 2`, "2")
-		await(t, "cat /var/log/pods/coxswain_coxswain-[123]_*/*/*.log | grep -o -e '--allow-anonymous is not set' | uniq", "--allow-anonymous is not set")
-		await(t, images+" | grep -o released | wc -l", "2")
-	})
-	step("upgrade with the step", func() {
-		upgrade(t, "--wait --set settings.allow-anonymous=true")
+	step("upgrade", func() {
+		upgrade(t, "--wait --set image.repository=coxswain")
 		await(t, images+" | grep -o coxswain | wc -l", "3")
 	})
-	step("raise the level", func() { sh(t, "kubectl exec coxswain-1 -- coxswain members level 16") })
+	step("raise the level", func() { sh(t, fmt.Sprint("kubectl exec coxswain-1 -- coxswain members level ", state.LevelNewest)) })
 	step("require logins and remove the setting", func() {
 		sh(t, root+"access required")
 		upgrade(t, "--wait --set settings.allow-anonymous=false")

@@ -51,10 +51,7 @@ func (c *chain) follow(*step) {
 	}
 	c.checked = c.record.Checkpoint
 	c.count("complete states in a chain")
-	isCopied := func(s sourceState) bool {
-		// A mirror at level 15 leaves out etcd's leases.
-		return c.copy.copies(s.image) || c.source.holdLevel && c.copy.copies(s.durable(false))
-	}
+	isCopied := func(s sourceState) bool { return c.copy.copies(s.image) }
 	if !slices.ContainsFunc(c.upstream.past, isCopied) {
 		c.fail("M1: at checkpoint %+v the end of a chain equals no state of its source", c.checked)
 	}

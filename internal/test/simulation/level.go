@@ -17,7 +17,7 @@ import (
 const raisePauseMax = 3 * time.Second
 
 // RunRaise is [RunServers] with a raise of the feature level under faults in every run. Its clients
-// use the recipes whose rules change with the level.
+// use queues, quotas and semaphores.
 func RunRaise(t *testing.T, cfg Config) *Result {
 	return (&serverRun{cfg: cfg, faults: slices.Concat(machineFaults, serverFaults), raise: true}).run(t)
 }

@@ -17,16 +17,7 @@ type site struct {
 	root string
 }
 
-func (s site) image() image {
-	m := imageOf(s.truth.st.Tree(), s.root)
-	// A limiter that a standby has copied at level 15 is persistent there, although a source at level
-	// 16 has a container. See [znode.Node.Mirrored].
-	if limiter, exists := m[limiterPath]; exists && s.holdLevel {
-		limiter.Kind = znode.Persistent
-		m[limiterPath] = limiter
-	}
-	return m
-}
+func (s site) image() image { return imageOf(s.truth.st.Tree(), s.root) }
 
 // mirrorChecker compares a standby with the past states of its source, after each of its commands.
 type mirrorChecker struct {

@@ -209,7 +209,6 @@ func (r *serverRun) judge(counts map[string]int) (violations []error) {
 	if r.history == nil {
 		return violations
 	}
-	r.history.Raised = r.holdLevel && r.truth.st.Level() == state.LevelNewest
 	report := history.CheckHistory(r.history, checkWithin)
 	if report.Err() == nil { // the outcomes that the truth knows leave the search fewer choices
 		report = history.CheckHistory(r.truth.fates.settle(r.history), checkWithin)

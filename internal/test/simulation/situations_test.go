@@ -46,8 +46,8 @@ var largeWriteSituations = []string{
 }
 
 var raiseSituations = []string{
-	"raised under faults", "write rejected before the raise", "jobs finished", "job de-duplicated", "job delivered again",
-	"queue paused", "permits held", "quota filled", "quota filled across the raise", "job error evicted", "tokens taken",
+	"raised under faults", "jobs finished", "job de-duplicated", "job delivered again",
+	"queue paused", "permits held", "quota filled", "job error evicted", "tokens taken",
 }
 
 var catchUpSituations = []string{

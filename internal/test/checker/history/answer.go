@@ -16,7 +16,6 @@ type comparison struct {
 	why  string                      // the first difference
 	prop string                      // the property that it concerns; empty: that of the operation
 
-	raised bool // see History.Raised
 }
 
 func (c *comparison) differ(format string, args ...any) bool {
@@ -49,9 +48,6 @@ func (c *comparison) stat(want, got client.Stat) bool {
 	same := c.zxid("czxid", want.Czxid, got.Czxid) && c.zxid("mzxid", want.Mzxid, got.Mzxid) && c.zxid("pzxid", want.Pzxid, got.Pzxid)
 	if !same {
 		return false
-	}
-	if c.raised && want.Kind == client.KindContainer && want.Version > 0 && got.Kind == client.KindPersistent {
-		want.Kind = client.KindPersistent
 	}
 	for _, f := range [...]struct {
 		name      string

@@ -80,7 +80,7 @@ func (h *History) owners() map[client.SessionID]bool {
 
 // newSearch takes the operations of h of which something is known; without session reads if only recent ones are wanted.
 func newSearch(h *History, onlyRecent bool) *search {
-	s := &search{start: h.start(), raised: h.Raised}
+	s := &search{start: h.start()}
 	owners := h.owners()
 	for i := range h.Operations {
 		op := &h.Operations[i]

@@ -14,7 +14,6 @@ import (
 // search looks for an order of operations that explains all answers.
 type search struct {
 	start  tree
-	raised bool // see History.Raised
 	calls  []*call
 	ranked []*call
 	calm   calm
@@ -141,7 +140,7 @@ func (s *search) carry(from *state, c *call) (*state, comparison) {
 		next.tree = from.tree
 		return &next, comparison{}
 	}
-	diff := comparison{s: &next, raised: s.raised}
+	diff := comparison{s: &next}
 	if !diff.answer(&op.In, &want, &op.Out, from.tree) {
 		return nil, diff
 	}

@@ -140,9 +140,6 @@ type History struct {
 	// Start is the tree as it was when the recording began, as far as the operations have to do with it: with the parents of
 	// all paths. Nil: that of a new cluster, which is an empty root.
 	Start []Node
-	// Raised reports that the feature level rose to 16 during the recording. The raise keeps the
-	// containers whose data has been set, and their stats then call them persistent.
-	Raised bool
 }
 
 // Node is one node at the beginning.

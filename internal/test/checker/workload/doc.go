@@ -33,14 +33,13 @@
 //
 // # Recipes
 //
-// [Recipes] is a run that checks the rules of feature level 16 itself, also while the level rises:
+// [Recipes] is a run that checks these rules itself, also while the feature level rises:
 //
-//	F1  Keys and pauses are rejected only until the level has risen.
-//	F2  No job is lost or finished twice, and a key admits one job.
-//	F3  A queue delivers nothing between its pause and its resumption.
-//	F4  Idle queues and job errors give way to a write that needs their space, and jobs do not.
-//	F5  A parent with data stays after its last child.
-//	F6  A semaphore keeps its limit, although its node comes and goes.
+//	F1  No job is lost or finished twice, and a key admits one job.
+//	F2  A queue delivers nothing between its pause and its resumption.
+//	F3  Idle queues and job errors give way to a write that needs their space, and jobs do not.
+//	F4  A parent with data stays after its last child.
+//	F5  A semaphore keeps its limit, although its node comes and goes.
 //
 // # Steady load
 //

@@ -14,11 +14,10 @@ import (
 // tenantNodes is a tenant's quota. It leaves a few nodes free after populate.
 const tenantNodes = 16
 
-// A tenant is a worker's subtree with a quota. It is populated at any level, and filled at level 16.
+// A tenant is a worker's subtree with a quota. It is populated in one step, and filled in the next.
 type tenant struct {
-	dir         string // the populated directory, or empty if there is none
-	failedJob   string // its ID
-	beforeRaise bool   // dir was populated at the previous level, as far as the clients know
+	dir       string // the populated directory, or empty if there is none
+	failedJob string // its ID
 }
 
 func (r *recipeRun) tenantRoot(w *worker) string { return fmt.Sprint(r.top, "/tenant-", w.index) }
@@ -33,14 +32,11 @@ func (r *recipeRun) removeQuota(ctx context.Context, w *worker) error { return r
 // directory, because interrupted writes may still take effect in the old one.
 func (r *recipeRun) useQuota(ctx context.Context, w *worker) error {
 	t := &r.tenants[w.index]
-	switch {
-	case t.dir == "":
+	if t.dir == "" {
 		return r.populate(ctx, w, t)
-	case r.raised.Load():
-		defer func() { *t = tenant{} }()
-		return r.fill(ctx, w, t)
 	}
-	return nil
+	defer func() { *t = tenant{} }()
+	return r.fill(ctx, w, t)
 }
 
 // populate creates an idle queue, a failed job with its error, and a container parent with data.
@@ -75,7 +71,7 @@ func (r *recipeRun) populate(ctx context.Context, w *worker, t *tenant) error {
 	if err := d.Fail(ctx, errJob); err != nil {
 		return err
 	}
-	*t = tenant{dir: dir, failedJob: id, beforeRaise: !r.raised.Load()}
+	*t = tenant{dir: dir, failedJob: id}
 	return nil
 }
 
@@ -90,7 +86,7 @@ func (r *recipeRun) fill(ctx context.Context, w *worker, t *tenant) error {
 	}
 	for created := 0; err == nil; created++ {
 		if created > tenantNodes {
-			return fmt.Errorf("F4: %s has taken more nodes than its quota", t.dir)
+			return fmt.Errorf("F3: %s has taken more nodes than its quota", t.dir)
 		}
 		_, _, err = c.Create(ctx, t.dir+"/filler-", nil, client.Sequential())
 	}
@@ -102,7 +98,7 @@ func (r *recipeRun) fill(ctx context.Context, w *worker, t *tenant) error {
 		return err
 	}
 	if len(after) > 0 {
-		return fmt.Errorf("F4: the quota has rejected a write, although the error of %s could give way", t.failedJob)
+		return fmt.Errorf("F3: the quota has rejected a write, although the error of %s could give way", t.failedJob)
 	}
 	if len(before) > 0 { // a cluster that lacks space may have dropped it already
 		r.count("job error evicted")
@@ -112,23 +108,20 @@ func (r *recipeRun) fill(ctx context.Context, w *worker, t *tenant) error {
 		return err
 	}
 	if idle {
-		return fmt.Errorf("F4: the quota has rejected a write, although %s/idle could give way", t.dir)
+		return fmt.Errorf("F3: the quota has rejected a write, although %s/idle could give way", t.dir)
 	}
 	if _, err = c.Get(ctx, t.dir+"/parent"); errors.Is(err, client.ErrNoNode) {
-		return fmt.Errorf("F5: %s/parent was deleted with its data", t.dir)
+		return fmt.Errorf("F4: %s/parent was deleted with its data", t.dir)
 	}
 	if err == nil {
 		err = failing.Cancel(ctx, t.failedJob)
 	}
 	if errors.Is(err, client.ErrNoNode) {
-		return fmt.Errorf("F4: the failed job %s was evicted", t.failedJob)
+		return fmt.Errorf("F3: the failed job %s was evicted", t.failedJob)
 	}
 	if err != nil {
 		return err
 	}
 	r.count("quota filled")
-	if t.beforeRaise {
-		r.count("quota filled across the raise")
-	}
 	return nil
 }

@@ -50,14 +50,13 @@ func (r *recipeRun) addJob(ctx context.Context, w *worker) error {
 		id, err = r.queue(w).Put(ctx, []byte(strconv.Itoa(number)), options...)
 		return err
 	}
-	var rejected bool
 	var err error
 	if hasKey(number) {
-		rejected, err = r.gated(func() error { return put(recipes.Key(strconv.Itoa(number), lifetime)) })
+		err = put(recipes.Key(strconv.Itoa(number), lifetime))
 	} else {
 		err = put()
 	}
-	if rejected || err != nil {
+	if err != nil {
 		return err
 	}
 	if repeated {
@@ -72,7 +71,7 @@ func (r *recipeRun) identify(number int, id string) error {
 	defer r.mu.Unlock()
 	j := r.jobs[number]
 	if j.id != "" && j.id != id {
-		return fmt.Errorf("F2: job %d was added as %s and as %s", number, j.id, id)
+		return fmt.Errorf("F1: job %d was added as %s and as %s", number, j.id, id)
 	}
 	j.id = id
 	return nil
@@ -148,7 +147,7 @@ func (r *recipeRun) handle(ctx context.Context, d *recipes.Delivery, options rec
 		return nil
 	}
 	if _, err = d.Ack(ctx, client.CreateOp(r.resultPath(number), nil)); errors.Is(err, client.ErrNodeExists) {
-		return fmt.Errorf("F2: job %d was finished twice", number)
+		return fmt.Errorf("F1: job %d was finished twice", number)
 	}
 	return err
 }
@@ -173,7 +172,7 @@ func (r *recipeRun) checkJobs(ctx context.Context, w *worker) error {
 			}
 		}
 		if !finished {
-			return fmt.Errorf("F2: job %d (%s) was lost", number, j.id)
+			return fmt.Errorf("F1: job %d (%s) was lost", number, j.id)
 		}
 		r.count("jobs finished")
 	}
@@ -183,7 +182,7 @@ func (r *recipeRun) checkJobs(ctx context.Context, w *worker) error {
 // pauseQueue checks that a new queue delivers its job only after it was resumed.
 func (r *recipeRun) pauseQueue(ctx context.Context, w *worker) error {
 	queue := recipes.NewQueue(w.session.client, fmt.Sprintf("%s/paused-%x", r.top, w.random.Uint64()))
-	if rejected, err := r.gated(func() error { return queue.Pause(ctx) }); rejected || err != nil {
+	if err := queue.Pause(ctx); err != nil {
 		return err
 	}
 	if _, err := queue.Put(ctx, nil); err != nil {
@@ -191,7 +190,7 @@ func (r *recipeRun) pauseQueue(ctx context.Context, w *worker) error {
 	}
 	switch d, err := queue.TryTake(ctx); {
 	case err == nil:
-		return fmt.Errorf("F3: a paused queue has delivered %s", d.ID())
+		return fmt.Errorf("F2: a paused queue has delivered %s", d.ID())
 	case !errors.Is(err, recipes.ErrEmpty):
 		return err
 	}
@@ -200,7 +199,7 @@ func (r *recipeRun) pauseQueue(ctx context.Context, w *worker) error {
 	}
 	d, err := queue.TryTake(ctx)
 	if errors.Is(err, recipes.ErrEmpty) {
-		return errors.New("F3: a resumed queue does not deliver its job")
+		return errors.New("F2: a resumed queue does not deliver its job")
 	}
 	if err != nil {
 		return err

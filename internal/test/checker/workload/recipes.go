@@ -6,16 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
 // Recipes uses queues and a semaphore until Operations steps were made or ctx is done, and checks
-// the rules that feature level 16 adds to them. The level may rise during the run, and must have
-// risen when Calm returns. Recipes returns how often each situation has occurred. Its error is a
-// violation, or a failure that no fault explains.
+// their rules F1 to F5. The feature level may rise during the run. Recipes returns how often each
+// situation has occurred. Its error is a violation, or a failure that no fault explains.
 func Recipes(ctx context.Context, cfg Config) (situations map[string]int, _ error) {
 	r := &recipeRun{run: newRun(cfg.withDefaults()), situations: map[string]int{}}
 	r.tenants = make([]tenant, r.cfg.Clients)
@@ -25,8 +23,7 @@ func Recipes(ctx context.Context, cfg Config) (situations map[string]int, _ erro
 // recipeRun is one run of Recipes.
 type recipeRun struct {
 	*run
-	raised  atomic.Bool // a write that needs level 16 has succeeded
-	tenants []tenant    // one per worker
+	tenants []tenant // one per worker
 
 	mu         sync.Mutex
 	situations map[string]int
@@ -59,7 +56,6 @@ func (r *recipeRun) all(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.raised.Store(true)
 	ending, cancel := r.afterwards(ctx)
 	defer cancel()
 	return errors.Join(r.complete(ending, r.host, r.drain, r.checkJobs), r.each(func(w *worker) error {
@@ -109,24 +105,8 @@ func (r *recipeRun) count(situation string) {
 	r.situations[situation]++
 }
 
-// gated makes a write that needs level 16, and reports whether the cluster has rejected it for that.
-func (r *recipeRun) gated(write func() error) (rejected bool, _ error) {
-	raised := r.raised.Load()
-	switch err := write(); {
-	case err == nil:
-		r.raised.Store(true)
-		return false, nil
-	case !errors.Is(err, client.ErrUnimplemented):
-		return false, err
-	case raised:
-		return false, fmt.Errorf("F1: a write is rejected after the level has risen: %v", err)
-	}
-	r.count("write rejected before the raise")
-	return true, nil
-}
-
-// permitsMax is the semaphore's limit. The workload never calls SetPermits, so at level 16 the
-// semaphore's node is deleted when its last permit is released.
+// permitsMax is the semaphore's limit. The workload never calls SetPermits, so the semaphore's node
+// is deleted when its last permit is released.
 const permitsMax = 2
 
 func (r *recipeRun) holdPermit(ctx context.Context, w *worker) error {
@@ -139,7 +119,7 @@ func (r *recipeRun) holdPermit(ctx context.Context, w *worker) error {
 	held := len(r.permits)
 	r.mu.Unlock()
 	if held > permitsMax {
-		return fmt.Errorf("F6: %d of %d permits are held", held, permitsMax)
+		return fmt.Errorf("F5: %d of %d permits are held", held, permitsMax)
 	}
 	r.count("permits held")
 	pause(ctx, w.random, 4*r.cfg.Think)
