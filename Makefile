@@ -265,10 +265,9 @@ site: bin/_site/installed client/typescript/node_modules ## build the manual and
 site-test: site
 	cd internal/ports/console/browser && $(TEST) -tags site -count=1 -run TestSite .
 
-# Runs only the rolling upgrade from the latest release's level, and checks that the version has
-# risen.
+# Runs only the rolling upgrade from the latest release, and checks that the version has risen.
 upgrade-latest:
-	$(TEST) ./internal/test/upgrade -run 'TestChangedPackages|TestRollingUpgrade$$/latest' -args -upgrade.required
+	$(TEST) ./internal/test/upgrade -run 'TestChangedPackages|TestRollingUpgrade$$' -args -upgrade.required
 
 compatible: ## check the packages for applications against the latest release, and list their new names (needs the git history)
 	$(TEST) ./internal/test/compatible -count=1 -v -timeout 30m -args -apidiff $(APIDIFF) -upgrade.required

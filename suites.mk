@@ -61,6 +61,8 @@ suite.upgrade = ./internal/test/upgrade -timeout 20m -upgrade.required
 suite.memory-upgrade = ./internal/test/upgrade -run TestMemoryServes -timeout 0 -upgrade.required -upgrade.memory-seeds=0-9
 ## compare applications in SEEDS=1-72 with the latest release (needs root, haproxy, python3, npm and the git history)
 suite.releases = ./internal/test/upgrade -run TestServesWhatReleasesServed -timeout 0 -upgrade.required -upgrade.seeds=$(SEEDS)
+## run the fixed workloads that earlier changes have broken (needs an idle machine)
+suite.workloads = ./internal/test/upgrade -run TestWorkload -timeout 20m -upgrade.workloads
 ## upgrade a loaded cluster and its standby, hold the level for an hour, roll back, upgrade and raise (needs the git history)
 suite.upgrade-hold = ./internal/test/upgrade -run TestUpgradeHoldRollbackRaise -timeout 0 -upgrade.required -upgrade.hold=1h
 ## compare the digests of servers built by this Go and by TOOLCHAIN=go1.27.3, under every protocol

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -58,7 +59,7 @@ func TestLevelRisesByItselfUnlessHeld(t *testing.T) {
 	}
 	awaitStatus(ctx, t, cox, cluster, "server 3 has not been upgraded")
 	check(t, replace(ctx, cluster, 2, current))
-	awaitStatus(ctx, t, cox, cluster, "the feature level rises to 16 in 2")
+	awaitStatus(ctx, t, cox, cluster, fmt.Sprintf("the feature level rises to %d in 2", newestLevel))
 	restartADayLater(ctx, t, cluster, 2)
 	users := connectUsers(ctx, t, cluster, 8, buildProgram(t, releases.Latest, "load"))
 	users.during("automatic raise", func() {

@@ -26,12 +26,9 @@ func TestServesWhatReleasesServed(t *testing.T) {
 	}
 }
 
-// drawWorkload returns a finding if the seed belongs to one, and otherwise an incident for every
-// second seed above 60. Lower seeds must stay the same, because they reproduce regressions.
+// drawWorkload returns an incident for every second seed above 60. Lower seeds must stay the same,
+// because they reproduce regressions.
 func drawWorkload(seed uint64) runner {
-	if seed >= firstFinding && seed < firstFinding+uint64(len(findings)) {
-		return findings[seed-firstFinding]
-	}
 	if seed > 60 && seed%2 == 1 {
 		return newIncident(seed)
 	}

@@ -24,7 +24,7 @@ type coldUpgrade struct {
 // TestDataOfReleasesOpens makes cold upgrades from every release while clients write. The cases
 // cover every pair of conditions.
 func TestDataOfReleasesOpens(t *testing.T) {
-	program, current := buildProgram(t, releases.Latest, "load"), filepath.Join(today(t), "coxswain")
+	program, current := buildProgram(t, everyServer, "load"), filepath.Join(today(t), "coxswain")
 	for _, commit := range releases.All {
 		for _, u := range []coldUpgrade{{1, false, true}, {1, true, false}, {3, false, false}, {3, true, true}} {
 			name := fmt.Sprintf("%.8s/servers=%d,snapshot=%v,kill=%v", commit, u.servers, u.snapshot, u.kill)

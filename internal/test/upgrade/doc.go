@@ -6,11 +6,12 @@
 //	from the latest       a rolling upgrade and rollback under 64 clients with locks and watches;
 //	                      a raise to the newest level, also beside a standby and shared recipes;
 //	                      an upgrade, a hold, a rollback and a raise in one run, with a standby
-//	from an older one     a rolling upgrade, which must stop at the first server
+//	from below the floor  a rolling upgrade, with and without a hold, which must stop at the first
+//	                      server; and the remedy that this server names
 //
-// Servers are upgraded before clients, so the clients in command load are built with the latest
-// release's packages. Package golden opens recorded files, and package dropin upgrades a cluster
-// during a take-over from ZooKeeper.
+// Servers are upgraded before clients, so the clients in command load are built with a release's
+// packages. Package golden opens recorded files, and package dropin upgrades a cluster during a
+// take-over from ZooKeeper.
 //
 // # Comparison with the latest release
 //
@@ -37,9 +38,6 @@
 //	observer    clients hold short locks at a distant observer, while another client writes
 //	restore     the server is restored from a current backup
 //
-// Seeds from 1001 select the programs in finding_test.go, with which reviews have exposed
-// regressions. Those that test the server use today's Go packages against each version's servers.
-//
 // A run counts errors, lost locks, lost events and evictions, and reads the servers' peak resident
 // memory. It measures no times, but calls have the deadlines that applications would set. Distance is
 // a delay in a relay, so no packet is lost or reordered.
@@ -52,11 +50,13 @@
 //
 // # Running the comparison
 //
-// make ci-full runs a few seeds that have found regressions.
+// make ci-full runs a few seeds that have found regressions, and the TestWorkload tests. Each of those
+// is a fixed program that a change once broke, and runs only against this source.
 //
 //	make suite NAME=releases             # seeds 1 to 72
 //	make suite NAME=releases SEEDS=4,20
+//	make suite NAME=workloads
 //
 // When you fix a regression that the suite missed, add its condition to scenario_test.go, or its
-// program to finding_test.go and its seed to .ci/run.
+// program as a TestWorkload test.
 package upgrade

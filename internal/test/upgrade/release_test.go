@@ -19,7 +19,7 @@ import (
 
 // The levels at which this source serves. Older data is raised to floorLevel, the newest level of
 // the latest release.
-const floorLevel, newestLevel = 15, 16
+const floorLevel, newestLevel = 16, 17
 
 // TestReleasesBuild fills the cache. The Makefile runs it first, so that compiling does not count
 // against the other tests' deadline.
@@ -42,8 +42,23 @@ func releasedServer(t *testing.T, commit string) string {
 	return filepath.Join(releases.Binaries(t, commit), "coxswain")
 }
 
-// movedImports translates import paths to those of the latest release.
-var movedImports = strings.NewReplacer()
+// everyServer is the last release whose clients work with the servers of all earlier ones.
+const everyServer = releases.V010
+
+// movedImports translates import paths to those of each release with which programs are built.
+var movedImports = map[string][]string{
+	releases.V011: beforeTestGroups,
+	everyServer: append([]string{
+		"coxswain/internal/ports/zookeeper/jute", "coxswain/wire/jute",
+		"coxswain/internal/test/process", "coxswain/server/process",
+	}, beforeTestGroups...),
+}
+
+var beforeTestGroups = []string{
+	"coxswain/internal/test/checker/", "coxswain/internal/test/",
+	"coxswain/internal/test/support/testkit", "coxswain/internal/test/poll",
+	"testkit.", "poll.",
+}
 
 // thisSource is the argument of buildProgram that selects today's packages.
 const thisSource = ""
@@ -65,7 +80,7 @@ func buildProgram(t *testing.T, commit, name string) string {
 		code, err := os.ReadFile(filepath.Join(name, file.Name()))
 		check(t, err)
 		translated := filepath.Join(dir, file.Name())
-		check(t, os.WriteFile(translated, []byte(movedImports.Replace(string(code))), 0o600))
+		check(t, os.WriteFile(translated, []byte(strings.NewReplacer(movedImports[commit]...).Replace(string(code))), 0o600))
 		replace[filepath.Join(source, "overlaid", file.Name())] = translated
 	}
 	overlay, err := json.Marshal(map[string]any{"Replace": replace})
@@ -133,6 +148,14 @@ func startAtLevel(ctx context.Context, t *testing.T, commit string, n int, level
 func replace(ctx context.Context, cluster *process.Cluster, i int, coxswain string) error {
 	cluster.Use(i, coxswain)
 	return errors.Join(cluster.Stop(i), cluster.Run(i), cluster.WaitReady(ctx, i))
+}
+
+// replaceEach makes a rolling restart with another executable.
+func replaceEach(ctx context.Context, t *testing.T, cluster *process.Cluster, coxswain string) {
+	t.Helper()
+	for i := range cluster.Len() {
+		check(t, replace(ctx, cluster, i, coxswain))
+	}
 }
 
 // raise raises the cluster to the newest level through its first server.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -33,8 +32,6 @@ func TestRaiseBesideStandby(t *testing.T) {
 	}
 }
 
-var limiterKind = regexp.MustCompile(`(limiter"),"kind":"container"`)
-
 // awaitMirrored waits until the standby is current and has the same nodes below root as its source,
 // and returns their number.
 func awaitMirrored(ctx context.Context, t *testing.T, cox string, source, standby *process.Cluster, root string) int {
@@ -43,8 +40,6 @@ func awaitMirrored(ctx context.Context, t *testing.T, cox string, source, standb
 	defer cancel()
 	export := func(cluster *process.Cluster) (nodes []byte, complete bool) {
 		nodes, err := coxCommand(ctx, cox, cluster, "export", root).Output()
-		// Level 15 stores a limiter as a persistent node, and level 16 as a container.
-		nodes = limiterKind.ReplaceAll(nodes, []byte("$1"))
 		// The last line has the cluster's own zxid.
 		nodes, _, _ = bytes.Cut(nodes, []byte(`{"end":`))
 		return nodes, err == nil

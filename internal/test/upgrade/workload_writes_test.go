@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -18,7 +19,39 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
 
-// The servers of a finding.
+func TestWorkloadSmallWritesPassLargeOnes(t *testing.T) {
+	wantServed(t, threeServersAt(50), func(s *site) error { return s.writeSmallBesideLarge(s.dialLeader) })
+}
+
+func TestWorkloadSmallWritesPassLargeOnesInOneNamespace(t *testing.T) {
+	wantServed(t, threeServersAt(50), func(s *site) error { return s.writeSmallBesideLarge(s.joinNamespace("team")) })
+}
+
+func TestWorkloadLightWriterPassesPipelines(t *testing.T) {
+	wantServed(t, threeServersAt(150), (*site).writeBesidePipelines)
+}
+
+func TestWorkloadLargeWriteCompletesBesideSmallerOnes(t *testing.T) {
+	wantServed(t, threeServersAt(50), (*site).writeLargeBesideSmaller)
+}
+
+func TestWorkloadLargeWritePassesSlowObserver(t *testing.T) {
+	wantServed(t, threeServersAt(200), (*site).writeBesideObserver)
+}
+
+func TestWorkloadAbandonedWriteOverwritesNoLaterOne(t *testing.T) {
+	wantServed(t, deployment{Failover: true}, (*site).abandonDuringStall)
+}
+
+func TestWorkloadCloseDuringStallLeavesServerUsable(t *testing.T) {
+	wantServed(t, deployment{Failover: true}, (*site).closeDuringStall)
+}
+
+func TestWorkloadTimedOutPutOverwritesNoLaterOne(t *testing.T) {
+	wantServed(t, deployment{Failover: true, PeerMbit: 200, PeerRTT: 30 * time.Millisecond}, (*site).timeOutBehindObserver)
+}
+
+// The servers of a workload.
 const leader, follower, observer = 0, 1, 3
 
 // A bulkLoad is a number of sessions that each keep some writes of one size in flight.

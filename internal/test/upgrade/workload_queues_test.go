@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -15,6 +16,22 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
+
+func TestWorkloadTTLNodeExpiresAboveEmptyQueue(t *testing.T) {
+	wantServed(t, deployment{}, (*site).expireTTLNodeAboveQueue)
+}
+
+func TestWorkloadQueuesFitHardLimitBelowSoftOne(t *testing.T) {
+	wantServed(t, deployment{}, (*site).queuePerRequestBelowSoftLimit)
+}
+
+func TestWorkloadContainerNamedItemsIsDeletedAfterRestore(t *testing.T) {
+	wantServed(t, deployment{ContainerGrace: time.Second}, (*site).emptyContainerAfterRestore)
+}
+
+func TestWorkloadBusyLimiterAdoptsHigherRate(t *testing.T) {
+	wantServed(t, deployment{}, (*site).raiseBusyLimiter)
+}
 
 // finishQueue leaves an empty queue at path.
 func (s *site) finishQueue(path string) error {

@@ -7,12 +7,21 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"testing"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 )
+
+func TestWorkloadContendersAreListedWhileThreadsShareLock(t *testing.T) {
+	wantServed(t, deployment{}, (*site).listContenders)
+}
+
+func TestWorkloadEtcdReadsContinueBesideCutOffServer(t *testing.T) {
+	wantServed(t, deployment{Failover: true, PeerRTT: time.Millisecond}, (*site).pollBesideCutOffServer)
+}
 
 // listContenders makes the request of the Python and TypeScript clients' contenders, while two
 // threads of one session hold and await the lock.
