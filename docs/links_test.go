@@ -129,6 +129,12 @@ func TestNamesExist(t *testing.T) {
 	}
 }
 
+// In help, these match a list of subcommands, and a line of that or of the list of commands.
+var (
+	subcommandList = regexp.MustCompile(`\n(COMMANDS|Subcommands .*):\n(.+\n)+`)
+	listed         = regexp.MustCompile(`(?m)^ {2,3}([a-z][A-Za-z-]+)  +[a-z]`)
+)
+
 func helpTexts(t *testing.T) string {
 	t.Helper()
 	var all strings.Builder
@@ -160,8 +166,11 @@ func helpTexts(t *testing.T) string {
 	help("cox", "help")
 	for line := range strings.Lines(help("cox", "help", "all")) {
 		if verb, ok := strings.CutPrefix(line, "  "); ok && !strings.HasPrefix(verb, " ") {
-			all.WriteString("cox " + strings.Fields(verb)[0] + "\n")
-			help("cox", "help", strings.Fields(verb)[0])
+			verb = strings.Fields(verb)[0]
+			all.WriteString("cox " + verb + "\n")
+			for _, m := range listed.FindAllStringSubmatch(subcommandList.FindString(help("cox", "help", verb)), -1) {
+				help("cox", "help", verb, m[1])
+			}
 		}
 	}
 	settings := readFile(t, "client/typescript/src/settings.ts")

@@ -77,10 +77,8 @@ func TestManPagesMatchHelp(t *testing.T) {
 		}
 		return string(out)
 	}
-	// In help, this matches a line of a command list, and a flag at the start of its description.
-	listed := regexp.MustCompile(`(?m)^ {2,3}([a-z][A-Za-z-]+)  +[a-z]`)
+	// In help, this matches a flag at the start of its description.
 	flag := regexp.MustCompile(`(?m)^ {2,6}(?:-\w+, )?(--[a-z-]+)`)
-	subcommandList := regexp.MustCompile(`\n(COMMANDS|Subcommands .*):\n(.+\n)+`)
 	for program, commands := range map[string]string{
 		"cox":      output(programs+"/cox", "help", "all"),
 		"coxswain": output(programs+"/coxswain", "help"),

@@ -19,10 +19,10 @@
 //  6. If responses can be large, add it to bulky in server/conn_queue.go and to estimateResponse in
 //     server/conn_respond.go.
 //  7. Add the client method to client/read.go.
-//  8. Add a command in its own file, like nodecmd/getallchildrennumber.go in cmd/cox/internal.
-//     Register it in verbs/verbs.go, and list its JSON type in command/jsonoutputs_test.go. Run go
-//     test ./cmd/cox ./cmd/cox/internal/command -run 'TestHelp|TestJSONReference' -update and
-//     review the diff.
+//  8. Add a command in its own file, like cmd/cox/internal/nodecmd/getallchildrennumber.go.
+//     Register it in cmd/cox/internal/verbs/verbs.go, and list its JSON type in
+//     cmd/cox/internal/command/jsonoutputs_test.go. Run go test ./cmd/cox
+//     ./cmd/cox/internal/command -run 'TestHelp|TestJSONReference' -update and review the diff.
 //
 // For a write, follow Incr. It replaces steps 5 to 7 with these:
 //

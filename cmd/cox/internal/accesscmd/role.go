@@ -169,8 +169,8 @@ func parseGrants(words []string) (grants []access.Grant, err error) {
 	return grants, nil
 }
 
-// relativePattern is the inverse of [shell.wholePath]. A pattern outside root starts with "../",
-// which role set rejects.
+// relativePattern is the inverse of [endpoint.Endpoint.WholePath]. A pattern outside root starts
+// with "../", which role set rejects.
 func relativePattern(pattern, root string) string {
 	if rest, ok := strings.CutPrefix(pattern, root); ok && (rest == "" || rest[0] == '/') {
 		return cmp.Or(rest, "/")

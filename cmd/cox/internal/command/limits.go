@@ -1,8 +1,6 @@
 package command
 
-import (
-	"time"
-)
+import "time"
 
 const (
 	// timeoutDefault is the default of --timeout. It bounds a command, or each request of a command

@@ -1,8 +1,6 @@
 package command
 
-import (
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-)
+import "github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 
 func quitVerb() *Verb {
 	return &Verb{

@@ -66,7 +66,7 @@ type shell struct {
 	commandOut  *render.Output // the command's output: out, or its JSON copy
 	bareTimeout string         // the command's timeout, if written without a unit
 	hint        string         // extra advice to print if the command fails
-	// asks is set if the command's exit status 1 means a negative result; see verb.asks.
+	// asks is set if the command's exit status 1 means a negative result; see Verb.Asks.
 	asks       bool
 	status     int  // the exit status of a single command that has not failed
 	programRan bool // status is the exit status of the command's program

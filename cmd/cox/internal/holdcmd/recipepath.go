@@ -1,8 +1,6 @@
 package holdcmd
 
-import (
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
-)
+import "github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 
 // Under returns a verb's run function that calls run with the path of the first argument, NAME. A
 // relative NAME is resolved under root, and an omitted one stands for root.

@@ -1,8 +1,6 @@
 package parse
 
-import (
-	"github.com/coxswain-io/coxswain/client"
-)
+import "github.com/coxswain-io/coxswain/client"
 
 // An OperationError reports that the server rejected one operation of a transaction.
 type OperationError struct {

@@ -1,8 +1,6 @@
 package run
 
-import (
-	"errors"
-)
+import "errors"
 
 // ErrWaitTimeout is the context's cause when --wait expires.
 var ErrWaitTimeout = errors.New("wait timed out")
