@@ -48,7 +48,7 @@ func openFiles(t *testing.T, r release) {
 }
 
 func (s *site) checkExport() {
-	got, want := s.asReleased(s.run("cox export /app")), s.load("export.jsonl")
+	got, want := mask(s.asReleased(s.run("cox export /app"))), mask(s.load("export.jsonl"))
 	if !slices.EqualFunc(strings.Split(got, "\n"), strings.Split(want, "\n"), compatibleLine) {
 		s.Errorf("export:\n%s\nreleased:\n%s", got, want)
 	}
