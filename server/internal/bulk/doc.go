@@ -15,7 +15,6 @@
 //	has just lost its client, and fits eight windows           whole
 //	has just lost its client, and fits 1.6 MB                  whole, unless the links are narrow
 //	is all of it, and fits two windows and 128 KiB             whole, if nothing is in flight
-//	cannot be divided at the cluster's feature level           whole, once nothing is in flight
 //	is all of it, and fits the window                          whole, once enough of that is free
 //	is larger                                                  in parts of a quarter window
 //
