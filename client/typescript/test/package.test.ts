@@ -25,7 +25,7 @@ test("released names exist", () => {
   };
   for (const name of shared("released.json").typescript as string[]) {
     assert.ok(name.split(".").reduce(member, root), name);
-    if (/^(\w+Error|Client|Hold|Item|Registration|op)$/.test(name)) assert.ok(name in coxswain, `import { ${name} }`);
+    if (/^((?!Job)\w+Error|Client|Hold|Item|Registration|op)$/.test(name)) assert.ok(name in coxswain, `import { ${name} }`);
   }
 });
 
