@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from ._values import Data, Json, delay_text, to_bytes
 
-__all__ = ["Op", "absent", "check", "create", "delete", "enqueue", "get", "incr", "set"]
+__all__ = ["Op", "absent", "check", "create", "delete", "enqueue", "get", "incr", "put", "set"]
 
 
 @dataclass(frozen=True)
@@ -68,6 +68,11 @@ def set(
 ) -> Op:
     """Replace the data of an existing node."""
     return _op("set", to_bytes(data), path=path, version=version, czxid=czxid, mzxid=mzxid)
+
+
+def put(path: str, data: Data, *, parents: bool = False) -> Op:
+    """Create a node if it is absent, and then set its data, which counts twice toward the size limit."""
+    return _op("put", to_bytes(data), path=path, parents=parents)
 
 
 def delete(

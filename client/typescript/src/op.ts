@@ -54,6 +54,11 @@ export function set(path: string, data: Data, options: Guards = {}): Op {
   return { body: { set: { path, base64: base64(data), ...guards(options) } } };
 }
 
+/** Creates a node if it is absent, and then sets its data, which counts twice toward the size limit. */
+export function put(path: string, data: Data, options: { parents?: boolean } = {}): Op {
+  return { body: { put: { path, base64: base64(data), ...checkOptions(options, "parents") } } };
+}
+
 /** Deletes a node or a subtree. */
 function remove(path: string, options: Guards & { recursive?: boolean } = {}): Op {
   return { body: { delete: { path, recursive: options.recursive, ...guards(options, " recursive") } } };

@@ -33,14 +33,13 @@ type transactionJSON struct {
 type operationJSON struct {
 	Create  *createJSON  `json:"create"`  // create a node
 	Set     *setJSON     `json:"set"`     // replace a node's value
+	Put     *putJSON     `json:"put"`     // create a node if it is absent, and set its value, which counts twice toward the size limit
 	Delete  *deleteJSON  `json:"delete"`  // delete a node
 	Check   *guardJSON   `json:"check"`   // require that the node exists and satisfies the guards
 	Absent  *pathJSON    `json:"absent"`  // require that there is no such node
 	Get     *pathJSON    `json:"get"`     // read a node
 	Incr    *incrJSON    `json:"incr"`    // add to the number in a node, which is created if absent
 	Enqueue *enqueueJSON `json:"enqueue"` // add an item to a queue
-	// Put is always rejected, with an error that suggests an equivalent.
-	Put *setJSON `json:"put" api:"rejected"`
 }
 
 type pathJSON struct {
@@ -68,6 +67,22 @@ type createJSON struct {
 type setJSON struct {
 	guardJSON
 	valueJSON
+}
+
+type putJSON struct {
+	pathJSON
+	valueJSON
+	Parents bool `json:"parents"` // create missing parents
+}
+
+// ops passes the value to both operations, so that no watcher sees a new node without it.
+func (p *putJSON) ops() ([]client.Op, error) {
+	options := []client.CreateOption{client.IfAbsent()}
+	if p.Parents {
+		options = append(options, client.Parents())
+	}
+	data, err := p.bytes()
+	return []client.Op{client.CreateOp(p.Path, data, options...), client.SetOp(p.Path, data)}, err
 }
 
 // incrJSON adds to the number in a node, and creates it and its parents if it is absent.
@@ -102,19 +117,20 @@ func (g *guardJSON) guards() (guards []client.WriteOption, err error) {
 	return guards, nil
 }
 
-// ops converts o to client operations. There is exactly one, except for an enqueue with a delay.
+// ops converts o to client operations. There is exactly one, except for a put and an enqueue with a
+// delay.
 func (o *operationJSON) ops(r *request, position string) ([]client.Op, error) {
 	fields := 0
-	for _, set := range []bool{o.Create != nil, o.Set != nil, o.Delete != nil, o.Check != nil, o.Absent != nil, o.Get != nil, o.Incr != nil, o.Enqueue != nil} {
+	for _, set := range []bool{o.Create != nil, o.Set != nil, o.Put != nil, o.Delete != nil, o.Check != nil, o.Absent != nil, o.Get != nil, o.Incr != nil, o.Enqueue != nil} {
 		if set {
 			fields++
 		}
 	}
 	switch {
-	case o.Put != nil:
-		return nil, problem.BadRequest("a transaction has no put: create with if_absent, followed by set, does the same")
 	case fields != 1:
-		return nil, problem.BadRequest("an operation is one of create, set, delete, check, absent, get, incr and enqueue")
+		return nil, problem.BadRequest("an operation is one of create, set, put, delete, check, absent, get, incr and enqueue")
+	case o.Put != nil:
+		return o.Put.ops()
 	case o.Enqueue != nil:
 		return o.Enqueue.ops(r, position)
 	}
@@ -122,7 +138,7 @@ func (o *operationJSON) ops(r *request, position string) ([]client.Op, error) {
 	return []client.Op{op}, err
 }
 
-// nodeOp converts o, which must not be an enqueue, to a client operation.
+// nodeOp converts o, which must not be a put or an enqueue, to a client operation.
 func (o *operationJSON) nodeOp(r *request) (op client.Op, err error) {
 	var guards []client.WriteOption
 	var data []byte
@@ -162,7 +178,7 @@ func (o *operationJSON) nodeOp(r *request) (op client.Op, err error) {
 // resultJSON is the outcome of one operation.
 type resultJSON struct {
 	nodeJSON
-	Existed *bool  `json:"existed,omitempty"` // set for get, create with if_absent, and enqueue with a key
+	Existed *bool  `json:"existed,omitempty"` // set for get, put, create with if_absent, and enqueue with a key
 	Deleted int64  `json:"deleted,omitempty"` // number of nodes removed by a recursive delete
 	Sum     *int64 `json:"sum,omitempty"`     // the new value after incr
 }
@@ -210,7 +226,7 @@ func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 	done, err := r.write(parts[0], append(parts[1], last...), parts[2])
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Index > 0 {
 		// Convert the index of the failed client operation to that of the request's operation. They
-		// can differ, because an enqueue may expand to several client operations.
+		// can differ, because a put or an enqueue expands to several client operations.
 		branch := 1
 		if e.Branch == client.BranchIf {
 			branch = 0
@@ -239,6 +255,9 @@ func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 			one.Sum = &result.Count
 		} else {
 			one.Deleted = result.Count
+		}
+		if asked.Put != nil {
+			one.Existed, one.Stat = &result.Existed, nodejson.NewStat(done.Results[indexes[i]+1].Stat)
 		}
 		if asked.Get != nil || asked.Create != nil && asked.Create.IfAbsent || asked.Enqueue != nil && asked.Enqueue.Key != nil {
 			one.Existed = &result.Existed

@@ -23,7 +23,11 @@ func TestTransactions(t *testing.T) {
 
 			{url, `{"then":[{"incr":{"path":"/orders/today"}},{"incr":{"path":"/orders/today","by":-5}}]}`, "", 200, `{"path":"/orders/today","stat"`},
 			{url, `{"then":[{"incr":{"path":"/orders/today","by":4}}]}`, "", 200, `"sum":0}`},
-			{url, `{"then":[{"put":{"path":"/a","text":"x"}}]}`, "", 400, "create with if_absent, followed by set, does the same"},
+			{url, `{"then":[{"put":{"path":"/p/q","text":"x"}}]}`, "", 404, `"branch":"then","operation":0`},
+			{url, `{"then":[{"put":{"path":"/p/q","text":"x","parents":true}},{"get":{"path":"/p/q"}}]}`, "", 200, `"existed":false},{"path":"/p/q","text":"x"`},
+			{url, `{"then":[{"put":{"path":"/p/q","text":"y"}},{"delete":{"path":"/p"}}]}`, "", 409, `"branch":"then","operation":1`},
+			{url, `{"then":[{"put":{"path":"/p/q","text":"y"}}]}`, "", 200, `"existed":true`},
+			{"GET /v1/nodes/p/q", "", "", 200, "y"},
 
 			{url, `{"than":[]}`, "", 400, `unknown field \"than\"`},
 			{url, `{"then":[{"set":{"path":7}}]}`, "", 400, "path: want a string, not number"},

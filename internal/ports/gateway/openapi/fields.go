@@ -9,7 +9,7 @@ import (
 type Field struct {
 	Name string
 	Type reflect.Type
-	Rule string // the "api" tag: "required", "nonnull", "guard" (never null or empty) or "rejected"
+	Rule string // the "api" tag: "required", "nonnull" or "guard" (never null or empty)
 
 	omitted bool // may be missing from encoded output
 }

@@ -61,9 +61,6 @@ func (s schemas) of(t reflect.Type, request bool) Object {
 func (s schemas) ofStruct(t reflect.Type, request bool) Object {
 	properties, required := Object{}, []string{}
 	for _, f := range Fields(t) {
-		if f.Rule == "rejected" {
-			continue
-		}
 		schema, always := s.of(f.Type, request), !request && !f.omitted
 		if always && f.Type.Kind() == reflect.Pointer {
 			schema = Object{"oneOf": []Object{schema, {"type": "null"}}}
