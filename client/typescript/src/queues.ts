@@ -77,9 +77,15 @@ export function errorText(error: unknown): string {
   do {
     if (error instanceof Error) messages.push(`${error.name}: ${error.message}`);
     else messages.push(typeof error === "string" ? error : inspect(error));
-    error = error instanceof Error ? error.cause : undefined;
+    error = causeOf(error);
   } while (error !== undefined && messages.length <= causesMax);
   return Buffer.from(messages.join("; caused by ")).toString("utf8", 0, errorBytesMax);
+}
+
+/** An AggregateError, as from a host with several addresses, may have no message of its own. */
+function causeOf(error: unknown): unknown {
+  if (!(error instanceof Error)) return undefined;
+  return (error instanceof AggregateError ? error.errors?.[0] : undefined) ?? error.cause;
 }
 
 /** @internal */
