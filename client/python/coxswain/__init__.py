@@ -23,6 +23,7 @@ from ._errors import (
     Unavailable,
     WaitTimeout,
 )
+from ._limiter import Refusal
 from ._policy import WorkerOptions
 from ._queues import FailedJob, JobError, Schedule
 from ._state import State
@@ -56,6 +57,7 @@ __all__ = [
     "Outcome",
     "OutcomeUnknown",
     "RateLimiter",
+    "Refusal",
     "Registration",
     "Result",
     "Schedule",

@@ -3,9 +3,12 @@
 import asyncio
 import math
 import time
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from typing import Literal, Self
 
 from ._contender import LAST_ATTEMPT
+from ._direct import enter_loop
 from ._errors import Unavailable, WaitTimeout
 from ._session import POLL
 from ._transport import Request, Transport, recipe_resource
@@ -19,6 +22,24 @@ BACKLOGS = 11
 WAIT_MAX = 1e6  # seconds; a tiny rate would otherwise exceed the longest duration that the server parses
 
 
+class Refusal(int):
+    """What allow returns if it takes no tokens. It equals False."""
+
+    retry_after: float
+    """Seconds until the tokens are available, unless others take them first."""
+
+    def __new__(cls, retry_after: float) -> Self:
+        refusal = super().__new__(cls, 0)
+        refusal.retry_after = retry_after
+        return refusal
+
+    def __bool__(self) -> Literal[False]:
+        return False
+
+    def __repr__(self) -> str:
+        return f"Refusal(retry_after={self.retry_after})"
+
+
 class RateLimiter:
     """A token bucket that all clients share. It needs no session."""
 
@@ -27,9 +48,21 @@ class RateLimiter:
         self._url = recipe_resource("limiters", name, nested=False)
         self._limit = {"rate": rate, "burst": burst}
 
-    async def allow(self, take: int = 1) -> bool:
-        """Take tokens if they are available now, and report whether it did."""
-        return bool((await self._transport().call(self._request(take))).body["granted"])
+    async def allow(self, take: int = 1, *, timeout: float | None = None) -> Literal[True] | Refusal:
+        """Take tokens if they are available now. Otherwise return a Refusal, which is false.
+
+        Raise Unavailable if no server responds within timeout seconds, by default the client's.
+        """
+        transport, request = self._transport(), self._request(take)
+        if timeout is None:
+            response = (await transport.call(request)).body
+        elif not timeout > 0:
+            raise ValueError(f"timeout must be positive, not {timeout}")
+        else:
+            await enter_loop()
+            async with self._unavailable_after(timeout):
+                response = (await transport.call(request)).body
+        return True if response["granted"] else Refusal(response["retry_ms"] / 1000)
 
     async def wait(self, take: int = 1, *, timeout: float | None = None) -> None:
         """Wait for tokens. Raise WaitTimeout as soon as they cannot be had within timeout seconds."""
@@ -38,34 +71,38 @@ class RateLimiter:
         transport = self._transport()
         began, longest, due = time.monotonic(), POLL, math.inf
         deadline = began + (math.inf if timeout is None else timeout)
-        try:
-            async with asyncio.timeout(None if timeout is None else timeout + LAST_ATTEMPT):
-                while True:
-                    request = self._request(take)
-                    wait = min(max(deadline - time.monotonic(), 0), longest)
-                    request.wait, request.persistent = wait, True
-                    response = (await transport.call(request)).body
-                    if response["granted"]:
-                        return
-                    now = time.monotonic()
-                    needed, left = response["retry_ms"] / 1000, deadline - now
-                    if needed > left:
-                        break
-                    due = min(due, now + needed)
-                    if now + needed > due + SLACK:  # only a long request can queue behind the others
-                        longest = min(max(BACKLOGS * needed, POLL), WAIT_MAX)
-                    # The limit may be raised meanwhile, or others may reserve, so a long wait asks again.
-                    pause = min(needed - longest / 2, max(now - began, SLACK), POLL)
-                    await _pause(transport, min(max(pause, PAUSE_MIN), left))
-        except TimeoutError:
-            raise Unavailable(
-                f"gave up waiting for {self._url}; last error: {transport.last_failure}"
-            ) from None
+        async with self._unavailable_after(None if timeout is None else timeout + LAST_ATTEMPT):
+            while True:
+                request = self._request(take)
+                wait = min(max(deadline - time.monotonic(), 0), longest)
+                request.wait, request.persistent = wait, True
+                response = (await transport.call(request)).body
+                if response["granted"]:
+                    return
+                now = time.monotonic()
+                needed, left = response["retry_ms"] / 1000, deadline - now
+                if needed > left:
+                    break
+                due = min(due, now + needed)
+                if now + needed > due + SLACK:  # only a long request can queue behind the others
+                    longest = min(max(BACKLOGS * needed, POLL), WAIT_MAX)
+                # The limit may be raised meanwhile, or others may reserve, so a long wait asks again.
+                pause = min(needed - longest / 2, max(now - began, SLACK), POLL)
+                await _pause(transport, min(max(pause, PAUSE_MIN), left))
         raise WaitTimeout(f"{self._url} has no tokens within {timeout:g} s")
 
     async def set_limit(self, rate: float, burst: int) -> None:
         """Store a limit, which then overrides the limits that the limiter's users pass."""
         await self._transport().call(Request("PUT", self._url, {"rate": rate, "burst": burst}))
+
+    @asynccontextmanager
+    async def _unavailable_after(self, seconds: float | None) -> AsyncIterator[None]:
+        try:
+            async with asyncio.timeout(seconds):
+                yield
+        except TimeoutError:
+            reason = self._transport().last_failure
+            raise Unavailable(f"gave up waiting for {self._url}; last error: {reason}") from None
 
     def _request(self, take: int) -> Request:
         """A retry may waste tokens, but cannot exceed the rate."""

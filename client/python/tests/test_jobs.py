@@ -1,6 +1,7 @@
 """Failed jobs, keys, schedules, pausing and the rate limiter. The recipes' tests cover their rules."""
 
 import asyncio
+import socket
 import threading
 from datetime import UTC, datetime, timedelta
 from unittest.mock import AsyncMock, Mock
@@ -127,6 +128,22 @@ def test_limiter_is_shared(client: Client) -> None:
         limiter.wait(4)
     limiter.set_limit(100, 3)
     limiter.wait(3)
+
+
+def test_refusal_tells_how_long_to_wait(client: Client) -> None:
+    limiter = client.limiter("refusing", 0.001, 1)
+    assert limiter.allow(timeout=60) is True
+    refusal = limiter.allow()
+    assert not refusal and 900 < refusal.retry_after <= 1000
+
+
+def test_allow_gives_up_after_its_timeout() -> None:
+    with (
+        socket.create_server(("127.0.0.1", 0)) as silent,
+        Client(f"127.0.0.1:{silent.getsockname()[1]}") as client,
+        pytest.raises(coxswain.Unavailable, match="gave up waiting"),
+    ):
+        client.limiter("silent", 1, 1).allow(timeout=0.05)
 
 
 @in_loop

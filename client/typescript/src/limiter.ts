@@ -27,10 +27,21 @@ export class RateLimiter {
     this.#limit = { rate, burst };
   }
 
-  /** Takes tokens, by default one, if they are available now, and reports whether it did. */
-  async allow(options: CallOptions & { take?: number } = {}): Promise<boolean> {
-    const { take, signal } = checkOptions(options, "take signal");
-    return (await this.#take(take, { signal })).granted;
+  /** Takes tokens, by default one, if they are available now, and reports whether it did. See {@link attempt}. */
+  async allow(options: WaitOptions & { take?: number } = {}): Promise<boolean> {
+    return (await this.attempt(options)).granted;
+  }
+
+  /**
+   * Like {@link allow}, but a refusal tells when the tokens are available, unless others take them first.
+   * Rejects with an UnavailableError if no server responds within `timeoutMs`, by default the client's.
+   */
+  async attempt(options: WaitOptions & { take?: number } = {}): Promise<{ granted: boolean; retryAfterMs: number }> {
+    const { take, timeoutMs, signal } = checkOptions(options, "take timeoutMs signal");
+    if (timeoutMs !== undefined && !(timeoutMs > 0)) throw new RangeError(`timeoutMs must be positive, not ${timeoutMs}`);
+    const send = (signal?: AbortSignal) => this.#take(take, { signal });
+    const { granted, retry_ms } = await (timeoutMs === undefined ? send(signal) : this.#within(timeoutMs, signal, send));
+    return { granted, retryAfterMs: granted ? 0 : retry_ms };
   }
 
   /** Waits for tokens, by default one. Rejects with a WaitTimeoutError as soon as they cannot be had within `timeoutMs`. */
@@ -40,14 +51,11 @@ export class RateLimiter {
     const began = performance.now();
     const deadline = began + timeoutMs;
     const left = () => Math.max(deadline - performance.now(), 0);
-    const scope = new Scope(signal, this.#transport().closed);
-    const unavailable = () => new UnavailableError(`gave up waiting for ${this.#path}; last error: ${this.#transport().lastFailure}`);
-    const stop = scope.abortAfter(timeoutMs + lastAttempt, unavailable);
     let [longest, due] = [poll, Infinity];
-    try {
+    await this.#within(timeoutMs + lastAttempt, signal, async (signal) => {
       for (;;) {
         const waitMs = Math.min(left(), longest);
-        const { granted, retry_ms } = await this.#take(take, { waitMs, persistent: true, signal: scope.signal });
+        const { granted, retry_ms } = await this.#take(take, { waitMs, persistent: true, signal });
         if (granted) return;
         if (retry_ms > left()) throw new WaitTimeoutError(`${this.#path} has no tokens within ${timeoutMs} ms`);
         const now = performance.now();
@@ -56,17 +64,26 @@ export class RateLimiter {
         if (now + retry_ms > due + slack) longest = Math.min(Math.max(backlogs * retry_ms, poll), waitMax);
         // The limit may be raised meanwhile, or others may reserve, so a long wait asks again.
         const pause = Math.min(retry_ms - longest / 2, Math.max(now - began, slack), poll);
-        await sleep(Math.min(Math.max(pause, pauseMin), left()), scope.signal);
+        await sleep(Math.min(Math.max(pause, pauseMin), left()), signal);
       }
-    } finally {
-      stop();
-      scope.detach();
-    }
+    });
   }
 
   /** Stores a limit, which then overrides the limits that the limiter's users pass. */
   async setLimit(rate: number, burst: number, { signal }: CallOptions = {}): Promise<void> {
     await this.#transport().call({ method: "PUT", path: this.#path, query: { rate, burst }, signal });
+  }
+
+  async #within<T>(ms: number, signal: AbortSignal | undefined, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const scope = new Scope(signal, this.#transport().closed);
+    const unavailable = () => new UnavailableError(`gave up waiting for ${this.#path}; last error: ${this.#transport().lastFailure}`);
+    const stop = scope.abortAfter(ms, unavailable);
+    try {
+      return await work(scope.signal);
+    } finally {
+      stop();
+      scope.detach();
+    }
   }
 
   /** A retry may waste tokens, but cannot exceed the rate. */

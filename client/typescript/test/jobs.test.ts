@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { BadRequestError, Client, ClosedError, type Item, NoNodeError, WaitTimeoutError, op } from "coxswain";
 import { Transport } from "../dist/transport.js";
 import { startCluster } from "./cluster.js";
+import { relay } from "./relay.js";
 
 const [server] = [...(await startCluster(1)).keys()] as [string];
 const connect = () => new Client({ servers: server, warn() {} });
@@ -115,6 +116,30 @@ test("a limiter is shared", async () => {
   await assert.rejects(limiter.wait({ take: 4 }), BadRequestError);
   await limiter.setLimit(100, 3);
   await limiter.wait({ take: 3 });
+});
+
+test("a refused attempt tells how long to wait", async () => {
+  await using client = connect();
+  const limiter = client.limiter("refusing", 0.001, 1);
+  assert.deepEqual(await limiter.attempt({ timeoutMs: 60_000 }), { granted: true, retryAfterMs: 0 });
+  const { granted, retryAfterMs } = await limiter.attempt();
+  assert.ok(!granted && retryAfterMs > 900_000 && retryAfterMs <= 1_000_000, String(retryAfterMs));
+});
+
+test("allow gives up after its timeout", async () => {
+  using silent = await relay(server, () => new Promise(() => {}));
+  await using client = new Client({ servers: silent.address, warn() {} });
+  await assert.rejects(client.limiter("silent", 1, 1).allow({ timeoutMs: 50 }), { name: "UnavailableError", message: /gave up waiting/ });
+});
+
+test("a job's error includes the cause inside an AggregateError", async () => {
+  await using client = connect();
+  const stopping = new AbortController();
+  await client.enqueue("aggregate", "");
+  const handle = () => (stopping.abort(), Promise.any([Promise.reject(new Error("refused"))]));
+  await client.consume("aggregate", handle, { maxAttempts: 1, stop: stopping.signal });
+  const [job] = await client.failedJobs("aggregate");
+  assert.match(job!.errors[0]!.error, /^AggregateError.*; caused by Error: refused$/);
 });
 
 test("close ends a wait for tokens", async () => {
