@@ -12,13 +12,15 @@ import weakref
 from collections.abc import Callable, Coroutine, Generator, Mapping, Sequence
 from contextlib import ContextDecorator, suppress
 from types import MethodType, TracebackType
-from typing import TYPE_CHECKING, Any, Concatenate, Self, Unpack
+from typing import TYPE_CHECKING, Any, Concatenate, Self, Unpack, overload
 
 from . import aio
 from ._blocks import Block, adopt_block, block_exit
+from ._cleanup import Cleanup
 from ._contender import Contender
 from ._entries import Caller, Entry
 from ._errors import Closed, Error, WaitTimeout
+from ._leading import judge_term
 from ._owners import bind_caller
 from ._policy import WorkerOptions
 from ._registration import Registering
@@ -26,7 +28,7 @@ from ._runner import Runner
 from ._runtime import uses_gevent
 from ._settings import Options
 from ._slots import check_handler, run_threads
-from ._state import State, log
+from ._state import State
 from ._values import Claim, Data, Node, _Payload
 from ._worker import Worker
 from ._writes import enter_block, leave_block
@@ -161,6 +163,11 @@ def _completed[T](result: T) -> T:
     return result
 
 
+def _check_stop(stop: object) -> None:
+    if stop is not None and (not hasattr(stop, "is_set") or isinstance(stop, asyncio.Event)):
+        raise TypeError(f"stop must be a threading.Event, not {stop!r}")
+
+
 class Hold(_Wrapper[aio.Hold]):
     """A lock, leadership, permits or queue item that this client holds.
 
@@ -253,6 +260,19 @@ class Registration(_Wrapper[aio.Registration]):
     update = _blocking(aio.Registration.update)
 
 
+def _hand_over(cleanup: Cleanup, block: Block | None) -> None:
+    """Leave the cleanup of a successful __enter__ to its block, if it has one."""
+    if block:
+        block.cleanup = cleanup
+    else:
+        cleanup.discard()
+
+
+def _discard_cleanup(block: Block | None) -> None:
+    if block and block.cleanup:
+        block.cleanup.discard()
+
+
 class _Decorator(ContextDecorator):
     def __call__[F: Callable[..., Any]](self, func: F) -> F:
         deferring = inspect.iscoroutinefunction, inspect.isgeneratorfunction, inspect.isasyncgenfunction
@@ -275,14 +295,27 @@ class _Registering(_Decorator):
     def __enter__(self) -> Registration:
         block, caller, entries = adopt_block(self), Caller(), self._inner._entries
         with entries.attempt(caller):
-            registration = self._client._runner.run(self._inner._start())
-        entries.add(Entry(caller, registration, True, block))
-        return Registration(self._client, registration)
+            registration = self._inner._new()
+        pending = registration._sessions.transport.cleanups
+        cleanup = Cleanup(self._client._runner, pending, lambda: entries.discard(caller), registration._stop)
+        try:
+            cleanup.register()
+            with entries.attempt(caller):
+                self._client._runner.run(registration._start())
+            entries.add(Entry(caller, registration, True, block))
+            wrapped = Registration(self._client, registration)
+            _hand_over(cleanup, block)
+            return wrapped
+        except BaseException:
+            cleanup.due = True
+            cleanup.finish()
+            raise
 
     def _end_block(self, block: Block, _error: BaseException | None) -> None:
-        registration = self._inner._entries.end_block(block).value
+        entry = self._inner._entries.end_block(block)
         with suppress(Closed):
-            self._client._runner.clean_up(registration._stop())
+            self._client._runner.clean_up(entry.value._stop())
+        _discard_cleanup(entry.block)
 
     __exit__ = block_exit(_end_block)
 
@@ -341,36 +374,41 @@ class Lock[H: Hold](_Decorator):
         return self._enter(self._inner._timeout, in_block=True, block=adopt_block(self))
 
     def _end_block(self, block: Block, error: BaseException | None) -> None:
-        hold = self._inner._entries.end_block(block).value
+        entry = self._inner._entries.end_block(block)
+        hold = entry.value
         leave_block(hold._grant)
         _exit(self._client._runner, hold, self._inner._is_unused(hold), error)
+        _discard_cleanup(entry.block)
 
     __exit__ = block_exit(_end_block)
 
     def _enter(self, timeout: float | None, in_block: bool, block: Block | None = None) -> H:
         """Acquire. A signal handler can raise between any two statements, so one try covers them all."""
-        caller, contender = Caller(), self._inner._contender()
+
+        async def undo() -> None:
+            if hold is None:
+                await contender.abort()
+            elif self._inner._is_unused(hold):
+                await hold._contender.release()
+
+        caller, contender, hold = Caller(), self._inner._contender(), None
+        pending = contender.sessions.transport.cleanups
+        cleanup = Cleanup(self._client._runner, pending, lambda: self._inner._entries.discard(caller), undo)
         try:
+            cleanup.register()
             with self._inner._entries.attempt(caller):
                 hold = self._inner._reenter(caller, blocks_thread=True)
                 hold = hold or self._wait(caller, contender, timeout)
             self._inner._add(Entry(caller, hold, in_block, block))
-            if block:
-                block.undo = functools.partial(self._undo_block, caller, hold)
             if in_block:
                 enter_block(hold._grant)
-            return self._wrap(self._client, hold)
+            wrapped = self._wrap(self._client, hold)
+            _hand_over(cleanup, block)
+            return wrapped
         except BaseException:
-            self._inner._entries.discard(caller)
-            with suppress(Closed):
-                self._client._runner.run(contender.release())
+            cleanup.due = True
+            cleanup.finish()
             raise
-
-    def _undo_block(self, caller: Caller, hold: aio.Hold) -> None:
-        self._inner._entries.discard(caller)
-        if self._inner._is_unused(hold) and not hold._grant.session.transport.inherited:
-            with suppress(Closed):
-                self._client._runner.start_soon(hold._contender.release())
 
     def _wait(self, caller: Caller, contender: Contender, timeout: float | None) -> Any:
         runner = self._client._runner
@@ -386,7 +424,7 @@ class Lock[H: Hold](_Decorator):
                         f"deadlock: {hold.node} was acquired on this thread, which cannot release it while "
                         "it waits; pass the hold, or use coxswain.aio.Client for independent tasks"
                     )
-        return self._inner._kind(contender, runner.run(contender.acquire(timeout)))
+        return self._inner._kind(contender, runner.run(contender.acquire_abortably(timeout)))
 
 
 class Client:
@@ -518,20 +556,54 @@ class Client:
         """Like lock, for a queue's next item. It returns to the queue unless the block calls ack."""
         return Lock(self, self._inner.take(queue, timeout=timeout), Item)
 
-    def lead[T](self, name: str, work: Callable[[Hold], T], value: Data = b"") -> T:
-        """Run work as the leader and return its result. If a loss interrupts it, campaign again."""
-        while True:
+    @overload
+    def lead[T](
+        self,
+        name: str,
+        work: Callable[[Hold], T],
+        value: Data = b"",
+        *,
+        compatible: aio.Library | None = None,
+        stop: None = None,
+    ) -> T: ...
+
+    @overload
+    def lead[T](
+        self,
+        name: str,
+        work: Callable[[Hold], T],
+        value: Data = b"",
+        *,
+        compatible: aio.Library | None = None,
+        stop: threading.Event,
+    ) -> T | None: ...
+
+    def lead[T](
+        self,
+        name: str,
+        work: Callable[[Hold], T],
+        value: Data = b"",
+        *,
+        compatible: aio.Library | None = None,
+        stop: threading.Event | None = None,
+    ) -> T | None:
+        """Run work as the leader and return its result. If a loss interrupts it, campaign again.
+
+        Setting stop interrupts work as a loss does. Once work has ended, lead resigns and returns None.
+        """
+        _check_stop(stop)
+        while not (stop and stop.is_set()):
             hold, finished = None, False
             try:
-                with self.campaign(name, value) as hold:
+                with Lock(self, self._inner._candidacy(name, value, compatible, stop), Hold) as hold:
                     result = _completed(work(hold))
                     finished = hold.valid  # otherwise the loss may be why it returned
                     return result
             except Error as e:
-                lost = hold._inner._explains(e) if hold else e.code == "Lost"  # the waiter was deleted
-                if finished or not lost:
+                if finished:
                     raise
-                log.warning("campaigning again: %s", e)
+                judge_term(self._inner._sessions, e, hold._inner if hold else None, stop)
+        return None
 
     def consume(
         self,
@@ -552,8 +624,7 @@ class Client:
         stop_timeout it releases them, which uses no attempt, and returns without waiting for their
         threads. See WorkerOptions.
         """
-        if stop is not None and (not hasattr(stop, "is_set") or isinstance(stop, asyncio.Event)):
-            raise TypeError(f"stop must be a threading.Event, not {stop!r}")
+        _check_stop(stop)
         check_handler(handle)
         if inspect.iscoroutinefunction(handle):
             raise TypeError("an async callback needs coxswain.aio.Client")

@@ -12,13 +12,14 @@ from dataclasses import dataclass, field
 from types import MethodType
 from typing import Any, cast
 
+from ._cleanup import Cleanup
 from ._owners import running_owner
 
 
 class Block:
     def __init__(self, manager: object) -> None:
         self.manager = manager  # None if __exit__ was looked up on the class
-        self.undo: Callable[[], None] | None = None  # finishes an __exit__ that a signal has interrupted
+        self.cleanup: Cleanup | None = None  # finishes an __exit__ that a signal has interrupted
 
 
 def adopt_block(manager: object) -> Block | None:
@@ -42,11 +43,12 @@ class _BlockExit:
             running_owner().unadopted = None
             return self.end(manager, self.block, error)
         except BaseException:
-            if self.block.undo:
-                self.block.undo()
+            if cleanup := self.block.cleanup:
+                cleanup.due = True
+                cleanup.start()
             raise
         finally:
-            self.block.undo = None
+            self.block.cleanup = None
 
 
 class _Exit:

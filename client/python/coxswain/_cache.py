@@ -9,9 +9,7 @@ from typing import Self
 from ._errors import Closed
 from ._transport import Transport
 from ._values import Event, Node
-from ._watches import changes
-
-RELOAD_PAUSE = 5.0  # after a rejection, which lasts until a secret or permission changes
+from ._watches import RELOAD_PAUSE, changes
 
 
 class Cache:

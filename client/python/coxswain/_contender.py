@@ -42,6 +42,8 @@ class Contender:
     _unsettled: tuple[Request, Callable[[], None]] | None = None  # sent, with an unknown outcome
     _removal: asyncio.Task[None] | None = None  # the first attempt
     _gave_back: bool = False
+    _acquiring: asyncio.Task[Any] | None = None
+    _aborted: bool = False
 
     async def acquire(self, timeout: float | None) -> Grant:
         """Wait up to timeout for the hold. None means no limit."""
@@ -68,6 +70,24 @@ class Contender:
         if grant is None:
             raise WaitTimeout(f"{self.path} did not become available within {timeout:g} s")
         return self._keep(grant)
+
+    async def acquire_abortably(self, timeout: float | None) -> Grant:
+        """Like acquire, in a task that abort may cancel."""
+        if self._aborted:
+            raise asyncio.CancelledError
+        self._acquiring = asyncio.current_task()
+        try:
+            return await self.acquire(timeout)
+        finally:
+            self._acquiring = None
+
+    async def abort(self) -> None:
+        """Like release, if a thread may have left acquire_abortably without cancelling it."""
+        self._aborted = True
+        if task := self._acquiring:
+            task.cancel()
+            await asyncio.wait([task])
+        await self.release()
 
     async def adopt(self, session: Session, state: Json) -> Grant:
         """Take over an item that a worker's batch request has claimed."""

@@ -36,6 +36,7 @@ class Registration:
         self._node = f"/services/{service}/{id}"
         self._health: Json = None
         self._session: Session | None = None
+        self._stopped = False
         self._keepers: Sequence[asyncio.Task[None]] = ()
         self._writing = asyncio.Lock()
 
@@ -84,6 +85,8 @@ class Registration:
     async def _start(self) -> None:
         try:
             session = await self._register(self._replace)
+            if self._stopped:  # by the cleanup of a thread that has left without cancelling this
+                raise Closed("the registration has ended")
         except BaseException:
             await self._stop()
             raise
@@ -149,6 +152,7 @@ class Registration:
         transport = self._sessions.transport
         if transport.inherited:
             return
+        self._stopped = True
         self._sessions.registrations.discard(self)
         for keeper in self._keepers:
             keeper.cancel()
@@ -184,7 +188,8 @@ class Registering(AsyncDecorator):
     async def __aenter__(self) -> Registration:
         block, caller = adopt_block(self), Caller()
         with self._entries.attempt(caller):
-            registration = await self._start()
+            registration = self._new()
+            await registration._start()
         return self._entries.add(Entry(caller, registration, True, block)).value
 
     async def _end_block(self, block: Block, _error: BaseException | None) -> None:
@@ -192,8 +197,6 @@ class Registering(AsyncDecorator):
 
     __aexit__ = block_exit(_end_block)
 
-    async def _start(self) -> Registration:
+    def _new(self) -> Registration:
         self._unused.message = None
-        registration = self._create()
-        await registration._start()
-        return registration
+        return self._create()

@@ -64,8 +64,8 @@ class _Call:
         self.work, self.done = work, _new_signal()
 
     def cancel(self) -> None:
-        self.cancelled = True
-        if self.task:
+        if self.task and not self.cancelled:
+            self.cancelled = True
             self.task.cancel()
 
 
@@ -73,11 +73,14 @@ class _Call:
 _running_call: ContextVar[weakref.ref[_Call] | None] = ContextVar("running_call", default=None)
 
 
-def cancellation_pending() -> bool:
-    """Report whether the thread that waited for the running task has given up, before its cancellation."""
+def cancel_if_interrupted() -> bool:
+    """Cancel the running call if its thread has given up but not cancelled it yet, and report that."""
     reference = _running_call.get()
     call = reference() if reference else None
-    return call is not None and call.interrupted and not call.cancelled
+    if call is None or call.cancelled or not call.interrupted:
+        return False
+    call.cancel()
+    return True
 
 
 async def _resume[T](work: Coroutine[Any, Any, T]) -> T:
@@ -121,9 +124,9 @@ class Runner:
             self._submit(call)
             call.done.wait()
         except BaseException:  # such as KeyboardInterrupt or gevent.Timeout
+            call.interrupted = True  # first, because a second signal can interrupt any call
             with suppress(RuntimeError):  # the loop is closed
                 self._loop.call_soon_threadsafe(self._cancel, call)
-                call.interrupted = True
             raise
         if call.error:
             raise call.error
@@ -137,7 +140,9 @@ class Runner:
         self.start_soon(work)
 
     def start_soon(self, work: Coroutine[Any, Any, None]) -> None:
-        """Run work in the loop without waiting for it."""
+        """Run work in the loop without waiting for it. A forked child leaves that to its parent."""
+        if os.getpid() != self._pid:
+            return work.close()
         call = _Call(work)
         self._calls.add(call)
         self._submit(call)

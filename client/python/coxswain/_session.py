@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import math
 import os
 import socket
 import sys
@@ -19,6 +20,7 @@ from ._transport import Request, Transport
 from ._values import Json
 
 VALID_SHARE = 7 / 8  # of the TTL; the rest allows for clock drift
+BLOCKING_SHARE = 0.01  # of the TTL, for which handlers may run ahead of an overdue renewal
 WATCH_DELAY = 0.25  # before new holds are watched, so that short ones cost no request
 CHECK_INTERVAL = 1.0  # for the nodes that await_deletion is given
 HOLDS_PER_POLL = 500  # few enough for the server to check within a fraction of a second
@@ -107,6 +109,8 @@ class Session:
         self.has_ephemerals = False  # the program has asked for an ephemeral node
         self.ended = asyncio.Event()
         self._renewed = renewed  # when the last confirmed renewal was sent
+        self._blocking = 0.0  # seconds for which handlers have run while a renewal was overdue
+        self._starved_at = -math.inf  # when that last became too long
         self._unwatched: set[Grant] = set()
         self._checked: set[Grant] = set()
         self._needs_poll = asyncio.Event()
@@ -129,6 +133,18 @@ class Session:
     def overdue(self) -> bool:
         """Whether the periodic renewal is due or unconfirmed, so that blocking the loop could lose holds."""
         return self._until_renewal() <= 0
+
+    def note_blocking(self, seconds: float) -> None:
+        """Record that a handler has just occupied the loop."""
+        self._blocking = self._blocking + seconds if self.overdue else 0
+        if self._blocking >= self.ttl * BLOCKING_SHARE:
+            self._blocking, self._starved_at = 0, now()
+
+    @property
+    def starved(self) -> bool:
+        """Whether handlers have held up a renewal that can still succeed."""
+        connected = self.transport.states.current == "connected"
+        return self._renewed < self._starved_at and connected and self.overdue and self.remaining() > 0
 
     async def catch_up(self) -> None:
         """Return once a renewal has been confirmed or has failed."""
@@ -234,6 +250,9 @@ class Session:
     async def _keep_checking(self) -> None:
         while True:
             await asyncio.sleep(CHECK_INTERVAL)
+            for cleanup in self.transport.cleanups.copy():
+                if cleanup.due:
+                    self.transport.spawn(cleanup.run())
             nodes = list(self._checked)
             for i in range(0, len(nodes), HOLDS_PER_POLL):
                 with suppress(Error):  # renewals log the same errors

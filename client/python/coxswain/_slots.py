@@ -17,6 +17,7 @@ from typing import Any, Protocol, cast
 from ._entries import _made_here
 from ._errors import Closed
 from ._items import Item
+from ._pacing import paced
 from ._state import log
 from ._worker import Worker
 from ._writes import enter_block, leave_block
@@ -96,7 +97,7 @@ async def run_tasks(
         try:
             work = handle(item)
             if inspect.isawaitable(work):
-                await work
+                await paced(work, item._grant.session)
                 _exit_if_forked(worker, None)
                 return None
         except BaseException as e:

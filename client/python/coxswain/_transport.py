@@ -20,6 +20,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
+from ._cleanup import Cleanup
 from ._concurrency import SMALL_BYTES_MAX, Concurrency, Slot
 from ._credentials import Rejections, Reloader
 from ._dialer import host_of
@@ -30,7 +31,7 @@ from ._link import Link
 from ._nearest import PATIENCE, TRIAL_MIN, Rotation, Survey
 from ._outcomes import after_failure, after_response
 from ._resolver import Resolver
-from ._runner import cancellation_pending
+from ._runner import cancel_if_interrupted
 from ._runtime import Pacer, in_thread, now
 from ._settings import Settings
 from ._state import States, log
@@ -141,6 +142,7 @@ class Transport:
         self.closed = False
         self.last_failure = "no response"
         self.pacer = Pacer()
+        self.cleanups: set[Cleanup] = set()  # of the blocking client
         self._pid = os.getpid()
         self._loop: asyncio.AbstractEventLoop | None = None
         self._resolver = Resolver()
@@ -369,8 +371,8 @@ class Transport:
 
     async def _attempt(self, request: Request, stream: bool, timeouts: int, extra: bool = False) -> _Attempt:
         """Send request once, and wait for its response or failure."""
-        while cancellation_pending():  # noqa: ASYNC110 - it arrives within two iterations of the loop
-            await asyncio.sleep(0)
+        if cancel_if_interrupted():
+            await asyncio.sleep(0)  # raises the cancellation
         if self.closed:
             raise _final(request, Closed("the client is closed"))
         self.check_loop()

@@ -10,9 +10,11 @@ from types import TracebackType
 from typing import Any, Self
 
 from ._errors import Closed, Error, NoAuth, NoNode, WaitTimeout
+from ._state import log
 from ._transport import Request, Transport, node_resource
 from ._values import Event, Json, event_of, node_of
 
+RELOAD_PAUSE = 5.0  # after a rejection, which lasts until a secret or permission changes
 RESERVED_ROOT = "/coxswain"  # the service's own subtree, which ordinary users may not read
 
 
@@ -197,17 +199,29 @@ async def changes(
 
 
 async def follow[T](
-    transport: Transport, url: str, parse: Callable[[Json], T], **query: Any
+    transport: Transport, url: str, parse: Callable[[Json], T], query: dict[str, Any], recovers: bool = True
 ) -> AsyncGenerator[T]:
-    """Yield each different state of a stream whose events are complete, as is the first after a retry."""
+    """Yield each different state of a stream whose events are complete, as is the first after a retry.
+
+    If recovers is set, only a rejection before the first state is raised.
+    """
     last: list[T] = []
+    rejected = False
     while True:
         request = Request("GET", url, query | {"follow": True}, persistent=True)
-        async with aclosing(transport.events(request)) as events:
-            async for _, body in events:
-                if not body:
-                    continue
-                state = parse(body)
-                if [state] != last:
-                    last = [deepcopy(state)]  # the caller may modify state
-                    yield state
+        try:
+            async with aclosing(transport.events(request)) as events:
+                async for _, body in events:
+                    if not body:
+                        continue
+                    rejected, state = False, parse(body)
+                    if [state] != last:
+                        last = [deepcopy(state)]  # the caller may modify state
+                        yield state
+        except Error as e:
+            if not (recovers and last) or isinstance(e, Closed):
+                raise
+            if not rejected:
+                log.warning("cannot follow %s, and will keep trying: %s", url, e)
+            rejected = True
+            await asyncio.sleep(RELOAD_PAUSE)

@@ -7,7 +7,7 @@ import os
 import warnings
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 from contextlib import aclosing
-from typing import Any, Literal, Self, Unpack
+from typing import Any, Literal, Self, Unpack, overload
 
 from . import _queues, _watches, op
 from ._cache import Cache
@@ -16,6 +16,7 @@ from ._deletion import Deletion
 from ._errors import Error, NoNode
 from ._holds import Hold
 from ._items import Item
+from ._leading import Candidate, Stop, judge_term
 from ._limiter import RateLimiter
 from ._locks import Lock
 from ._policy import WorkerOptions
@@ -60,6 +61,11 @@ _inherited: list[object] = []
 
 async def _no_claims() -> list[Claim]:
     raise TypeError("a queue has no contenders; use queue_length")
+
+
+def _check_stop(stop: object) -> None:
+    if stop is not None and not isinstance(stop, asyncio.Event):
+        raise TypeError(f"stop must be an asyncio.Event, not {stop!r}")
 
 
 class Client:
@@ -267,20 +273,54 @@ class Client:
         contender = self._contenders(url, {"compatible": compatible}, to_bytes(value))
         return Lock(contender, Hold, timeout, lambda: self._claims("elections", name))
 
-    async def lead[T](self, name: str, work: Callable[[Hold], Awaitable[T]], value: Data = b"") -> T:
-        """Run work as the leader and return its result. A loss meanwhile cancels it and campaigns again."""
-        while True:
+    @overload
+    async def lead[T](
+        self,
+        name: str,
+        work: Callable[[Hold], Awaitable[T]],
+        value: Data = b"",
+        *,
+        compatible: Library | None = None,
+        stop: None = None,
+    ) -> T: ...
+
+    @overload
+    async def lead[T](
+        self,
+        name: str,
+        work: Callable[[Hold], Awaitable[T]],
+        value: Data = b"",
+        *,
+        compatible: Library | None = None,
+        stop: asyncio.Event,
+    ) -> T | None: ...
+
+    async def lead[T](
+        self,
+        name: str,
+        work: Callable[[Hold], Awaitable[T]],
+        value: Data = b"",
+        *,
+        compatible: Library | None = None,
+        stop: asyncio.Event | None = None,
+    ) -> T | None:
+        """Run work as the leader and return its result. A loss meanwhile cancels it and campaigns again.
+
+        Setting stop also cancels work. Once work has ended, lead resigns and returns None.
+        """
+        _check_stop(stop)
+        while not (stop and stop.is_set()):
             hold, finished = None, False
             try:
-                async with self.campaign(name, value) as hold:
+                async with self._candidacy(name, value, compatible, stop) as hold:
                     result = await work(hold)
                     finished = hold.valid  # otherwise the loss may be why it returned
                     return result
             except Error as e:
-                lost = hold._explains(e) if hold else e.code == "Lost"  # the waiter was deleted
-                if finished or not lost:
+                if finished:
                     raise
-                log.warning("campaigning again: %s", e)
+                judge_term(self._sessions, e, hold, stop)
+        return None
 
     async def leader(self, name: str) -> Leader | None:
         return leader_of(await self._read(recipe_resource("elections", name)))
@@ -288,7 +328,7 @@ class Client:
     def watch_leader(self, name: str) -> Watch[Leader | None]:
         """Yield the current leader, and each new one. None means that nobody leads."""
         url = recipe_resource("elections", name)
-        return self._watch(lambda transport: _watches.follow(transport, url, leader_of))
+        return self._watch(lambda transport: _watches.follow(transport, url, leader_of, {}, recovers=False))
 
     # Queues
 
@@ -393,8 +433,7 @@ class Client:
         After stop_timeout it cancels and releases them, which uses no attempt, and returns without
         waiting for their handlers. See WorkerOptions.
         """
-        if stop is not None and not isinstance(stop, asyncio.Event):
-            raise TypeError(f"stop must be an asyncio.Event, not {stop!r}")
+        _check_stop(stop)
         check_handler(handle)
         await run_tasks(Worker(self._sessions, queue, stop, options), handle, stop)
 
@@ -432,10 +471,13 @@ class Client:
     def watch_instances(
         self, service: str, *, passing: bool = True, tag: str | None = None
     ) -> Watch[list[Instance]]:
-        """Yield what instances returns, now and after it changes. Rapid changes may be merged."""
+        """Yield what instances returns, now and after it changes. Rapid changes may be merged.
+
+        After the first list, a rejection is logged and retried.
+        """
         url = resource("services", service, nested=False)
         query = {"passing": passing, "tag": tag}
-        return self._watch(lambda transport: _watches.follow(transport, url, instances_of, **query))
+        return self._watch(lambda transport: _watches.follow(transport, url, instances_of, query))
 
     async def get_config(self, name: str) -> Config:
         read = await self._transport.call(Request("GET", recipe_resource("config", name)))
@@ -454,7 +496,10 @@ class Client:
         return Config(value, written["version"], int(written["zxid"], 16))
 
     def watch_config(self, name: str) -> Watch[Config]:
-        """Yield the current value and each new one. While it is absent or invalid, log that and wait."""
+        """Yield the current value and each new one. While it is absent or invalid, log that and wait.
+
+        After the first read, a rejection is also logged and retried.
+        """
 
         def parse(body: Json) -> Config | None:
             if "error" in body:
@@ -464,7 +509,7 @@ class Client:
 
         async def valid(transport: Transport) -> AsyncGenerator[Config]:
             async with aclosing(
-                _watches.follow(transport, recipe_resource("config", name), parse)
+                _watches.follow(transport, recipe_resource("config", name), parse, {})
             ) as versions:
                 async for version in versions:
                     if version:
@@ -480,6 +525,13 @@ class Client:
         self, url: str, query: dict[str, Any], body: bytes | None = None, takes_item: bool = False
     ) -> Callable[[], Contender]:
         return lambda: Contender(self._sessions, url, query, body, takes_item)
+
+    def _candidacy(self, name: str, value: Data, compatible: Library | None, stop: Stop | None) -> Lock[Hold]:
+        if stop is None:
+            return self.campaign(name, value, compatible=compatible)
+        url, query = recipe_resource("elections", name), {"compatible": compatible}
+        candidate = Candidate(self._sessions, url, query, to_bytes(value), stop=stop)
+        return Lock(lambda: candidate, Hold, None, lambda: self._claims("elections", name))
 
     async def _claims(self, kind: str, name: str) -> list[Claim]:
         path = name if name.startswith("/") else f"/{kind}/{name}"

@@ -1,11 +1,13 @@
 """A client leaves no node that it does not know about, and sends nothing that its caller has given up."""
 
 import asyncio
+import gc
 import json
 import random
 import signal
 import sys
 import threading
+import time
 from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, suppress
@@ -20,7 +22,7 @@ from conftest import in_loop
 from relay import listening, relay
 
 import coxswain
-from coxswain import Client, _blocking, _blocks, _entries, aio, testing
+from coxswain import Client, _blocking, _blocks, _cleanup, _entries, _runner, aio, testing
 
 SEED = 1
 FAULT_DURATION = 0.2
@@ -314,3 +316,47 @@ def test_signal_in_a_with_statement_leaves_no_hold(server: str) -> None:
                 pass
             if calls_left > 0:
                 break
+
+
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")  # the signal arrives before its start
+@pytest.mark.parametrize("kind", ["lock", "reentrant", "registration"])
+def test_two_signals_leave_nothing_held(server: str, monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
+    """Like the test above, but a second exception follows at each of the next few calls."""
+    files = {module.__file__ for module in (_blocking, _blocks, _cleanup, _entries, _runner)}
+    calls = first = second = 0
+
+    def trace(frame: FrameType, event: str, _argument: object) -> None:
+        nonlocal calls
+        code = frame.f_code
+        if event == "call" and code.co_filename in files and code.co_qualname != "_BlockExit.__call__":
+            calls += 1
+            if calls in (first, second):
+                raise KeyboardInterrupt
+
+    def interrupt(path: str) -> None:
+        block: Any = client.lock(path, reentrant=kind == "reentrant")
+        if kind == "registration":
+            block = client.register(path.rpartition("/")[2], "a:1")
+        with suppress(KeyboardInterrupt):
+            sys.settrace(trace)  # an exception turns a tracer off, so each signal has its own
+            sys.setprofile(lambda frame, event, _: trace(frame, event, None) if calls >= first else None)
+            try:
+                with block:
+                    pass
+            finally:
+                sys.settrace(None)
+                sys.setprofile(None)
+
+    monkeypatch.setattr("coxswain._session.CHECK_INTERVAL", 0.01)
+    with Client(server) as client:
+        client.create(f"/session-of-{kind}", ephemeral=True)
+        for first in count(1):
+            for gap in range(1, 5):
+                calls, second = 0, first + gap
+                interrupt(f"/services/twice-{kind}-{first}-{gap}")
+            if calls < first:
+                break
+        deadline = time.monotonic() + 30
+        while left := [n.path for n in client.tree("/") if "/twice-" in n.path and n.path.count("/") > 2]:
+            assert time.monotonic() < deadline, left
+    gc.collect()

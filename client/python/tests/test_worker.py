@@ -366,6 +366,27 @@ async def test_handlers_that_block_the_loop_do_not_lose_their_batch(cluster: Clu
         assert await client.queue_length("blocking") == 0
 
 
+@in_loop
+async def test_handlers_that_resume_together_keep_their_jobs(cluster: Cluster) -> None:
+    def block() -> None:
+        time.sleep(0.45)
+
+    async def handle(job: aio.Item) -> None:
+        await downloaded.wait()
+        block()
+        valid.append(job.valid)
+        stop.set()
+
+    stop, jobs = asyncio.Event(), 10  # together they block for longer than the TTL
+    downloaded = asyncio.Barrier(jobs)
+    valid: list[bool] = []
+    async with aio.Client(cluster.addresses, ttl=4) as client:
+        await client.transaction(*[coxswain.op.enqueue("resuming", "")] * jobs)
+        await client.consume("resuming", handle, concurrency=jobs, stop=stop)
+        assert valid == [True] * jobs
+        assert await client.queue_length("resuming") == 0
+
+
 def test_handler_that_catches_a_refused_release_keeps_its_job(client: Client) -> None:
     def handle(job: coxswain.Item) -> None:
         stop.set()
