@@ -4,7 +4,11 @@ import gc
 import os
 import threading
 import time
+from collections.abc import AsyncIterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import AsyncExitStack, aclosing
+from itertools import count
+from typing import Any
 from unittest import mock
 
 import pytest
@@ -145,3 +149,50 @@ def test_dropped_client_keeps_what_it_holds(cluster: Cluster, what: str) -> None
     assert inner.state == "connected"
     runner.run(inner.close())
     runner.stop()
+
+
+@pytest.mark.parametrize("kind", ["instances", "config"])
+@in_loop
+async def test_follower_catches_up_after_a_rejection(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, kind: str
+) -> None:
+    async def events(request: Any) -> AsyncIterator[Any]:
+        if next(streams) in (0, 2, 3):
+            raise coxswain.AuthFailed("login failed")
+        async with aclosing(real(request)) as stream:
+            async for event in stream:
+                yield event
+                if event[1]:
+                    return
+
+    async def change(n: int) -> None:
+        if kind == "config":
+            await client.set_config(name, n)
+        else:
+            await stack.enter_async_context(client.register(name, f"a:{n}"))
+
+    monkeypatch.setattr("coxswain._watches.RELOAD_PAUSE", 0.01)
+    name, streams = f"followed-{kind}", count()
+    async with aio.Client(cluster.addresses) as client, AsyncExitStack() as stack:
+        real, watch = client._transport.events, getattr(client, "watch_" + kind)
+        monkeypatch.setattr(client._transport, "events", events)
+        await change(1)
+        with pytest.raises(coxswain.AuthFailed):
+            await anext(watch(name))
+        async with watch(name) as followed:
+            first = await anext(followed)
+            await change(2)
+            assert await anext(followed) != first
+    assert caplog.text.count("cannot follow") == 1
+
+
+def test_put_operation_shows_watchers_only_its_value(client: Client) -> None:
+    large = "x" * 1_000_000
+    with client.watch("/put/node") as events:
+        next(events)
+        for text in "first", large:
+            (result,) = client.transaction(op.put("/put/node", text, parents=True)).results
+            assert result.stat == client.exists("/put/node")
+            while (event := next(events)).position < event.zxid:
+                assert event.nodes[0].text == text
+            assert event.nodes[0].text == text

@@ -2,8 +2,7 @@ import { posix } from "node:path";
 import { ClosedError } from "./errors.js";
 import { Scope, sleep } from "./signals.js";
 import type { Node, WatchEvent } from "./values.js";
-
-export const timing = { reloadPause: 5000 }; // after a rejection, which lasts until a secret or permission changes
+import { timing } from "./watch.js";
 
 type Events = AsyncGenerator<WatchEvent, never>;
 

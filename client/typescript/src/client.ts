@@ -3,7 +3,7 @@
 import { Cache } from "./cache.js";
 import { Contender, type Target } from "./contender.js";
 import { deleteAll } from "./deletion.js";
-import { NoNodeError, WaitTimeoutError } from "./errors.js";
+import { ClosedError, NoNodeError, WaitTimeoutError } from "./errors.js";
 import { Hold, acquire, describeLoss, transact } from "./hold.js";
 import { Item } from "./item.js";
 import { RateLimiter } from "./limiter.js";
@@ -237,6 +237,7 @@ export class Client {
       } catch (error) {
         const lost = held ? held.lostWith(error) : hasCode(error, "Lost"); // the waiter was deleted
         if (finished || !lost) throw error;
+        if (this.#transport.states.current === "closed") throw new ClosedError("the client is closed");
         this.#transport.settings.warn(`campaigning again: ${describeLoss(error)}`);
       }
     }
@@ -248,7 +249,7 @@ export class Client {
 
   /** Yields the current leader, and each new one. Undefined means that nobody leads. */
   watchLeader(name: string, options: CallOptions = {}): Watch<Leader | undefined> {
-    return new Watch((signal) => follow(this.#transport, recipeResource("elections", name), leaderOf, {}, signal), options.signal);
+    return new Watch((signal) => follow(this.#transport, recipeResource("elections", name), leaderOf, { signal }), options.signal);
   }
 
   /** Adds a job and returns its ID. If `key` makes it a duplicate, it returns the first job's ID instead. */
@@ -350,7 +351,7 @@ export class Client {
   /** Yields what {@link instances} returns, now and after it changes. Rapid changes may be merged. */
   watchInstances(service: string, options: ServiceFilter = {}): Watch<Instance[]> {
     const { passing = true, tag } = options;
-    return new Watch((signal) => follow(this.#transport, resource("services", service, false), instancesOf, { passing, tag }, signal), options.signal);
+    return new Watch((signal) => follow(this.#transport, resource("services", service, false), instancesOf, { query: { passing, tag }, recovers: true, signal }), options.signal);
   }
 
   /** Reads a configuration. T is not checked. */
@@ -378,7 +379,7 @@ export class Client {
   }
 
   async *#validConfigs<T>(name: string, signal: AbortSignal): AsyncGenerator<Config<T>, void> {
-    for await (const { error, value, version, zxid } of follow(this.#transport, recipeResource("config", name), (body) => body, {}, signal)) {
+    for await (const { error, value, version, zxid } of follow(this.#transport, recipeResource("config", name), (body) => body, { recovers: true, signal })) {
       if (error) this.#transport.settings.warn(`configuration ${name}: ${error}`);
       else yield { value, version, zxid: BigInt(zxid) };
     }

@@ -4,9 +4,11 @@ import { posix } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { ClosedError, NoAuthError, NoNodeError, WaitTimeoutError } from "./errors.js";
 import { hasCode } from "./problem.js";
-import { Scope, Slots, until } from "./signals.js";
+import { Scope, Slots, sleep, until } from "./signals.js";
 import { type Query, type Request, type Transport, nodeResource } from "./transport.js";
 import { type Json, type Node, type WatchEvent, eventOf, hex, nodeOf } from "./values.js";
+
+export const timing = { reloadPause: 5000 }; // after a rejection, which lasts until a secret or permission changes
 
 export type Read = Omit<Request, "method" | "path">;
 
@@ -188,13 +190,32 @@ export async function* changes(
   }
 }
 
-/** Yields each different state of a stream whose events are complete, as is the first after a retry. */
-export async function* follow<T>(transport: Transport, path: string, parse: (body: Json) => T, query: Query, signal: AbortSignal): AsyncGenerator<T, never> {
+/**
+ * Yields each different state of a stream whose events are complete, as is the first after a retry.
+ * If recovers is set, only a rejection before the first state is thrown.
+ */
+export async function* follow<T>(
+  transport: Transport,
+  path: string,
+  parse: (body: Json) => T,
+  { query, recovers, signal }: { query?: Query; recovers?: boolean; signal: AbortSignal },
+): AsyncGenerator<T, never> {
+  let rejected = false;
   for (let last: [T] | undefined; ; ) {
-    for await (const { body } of transport.events({ method: "GET", path, query: { ...query, follow: true }, persistent: true, signal })) {
-      if (!body || isDeepStrictEqual(last, [parse(body)])) continue;
-      last = [parse(body)];
-      yield parse(JSON.parse(JSON.stringify(body))); // a copy, which the caller may modify
+    try {
+      for await (const { body } of transport.events({ method: "GET", path, query: { ...query, follow: true }, persistent: true, signal })) {
+        if (!body) continue;
+        rejected = false;
+        if (isDeepStrictEqual(last, [parse(body)])) continue;
+        last = [parse(body)];
+        yield parse(JSON.parse(JSON.stringify(body))); // a copy, which the caller may modify
+      }
+    } catch (error) {
+      if (!recovers || !last || signal.aborted || transport.closed.aborted) throw error;
+      if (!rejected) transport.settings.warn(`cannot follow ${path}, and will keep trying: ${error}`);
+      rejected = true;
+      const scope = new Scope(signal, transport.closed);
+      await sleep(timing.reloadPause, scope.signal).finally(() => scope.detach());
     }
   }
 }

@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { AuthFailedError, Client, ClosedError, type Item, NoNodeError, NodeExistsError, op } from "coxswain";
-import { timing } from "../dist/cache.js";
+import { Transport } from "../dist/transport.js";
+import { timing } from "../dist/watch.js";
 import { startCluster } from "./cluster.js";
 import { relay } from "./relay.js";
 
@@ -104,4 +105,47 @@ test("a cache loads again after its watch was rejected", { timeout: 60_000 }, as
   rejecting = false;
   while (cache.zxid < mzxid) await writer.get("/");
   assert.equal(cache.get("/reloaded")?.text, "new");
+});
+
+for (const kind of ["instances", "config"]) {
+  test(`a watch of ${kind} catches up after a rejection`, { timeout: 60_000 }, async (t) => {
+    timing.reloadPause = 10;
+    const warnings: string[] = [];
+    await using client = new Client({ servers: server, warn: (message) => warnings.push(message) });
+    const name = `followed-${kind}`;
+    const change = (n: number) => (kind === "config" ? client.setConfig(name, n) : client.register(name, `a:${n}`));
+    const watch = () => (kind === "config" ? client.watchConfig(name) : client.watchInstances(name));
+    const events = Transport.prototype.events;
+    let streams = 0;
+    t.mock.method(Transport.prototype, "events", async function* (this: Transport, request: Parameters<typeof events>[0]) {
+      if ([0, 2, 3].includes(streams++)) throw new AuthFailedError("login failed");
+      for await (const event of events.call(this, request)) {
+        yield event;
+        if (event.body) return;
+      }
+    });
+    await change(1);
+    await assert.rejects(watch().next(), AuthFailedError);
+    await using followed = watch();
+    const first = await followed.next();
+    await change(2);
+    assert.notDeepEqual(await followed.next(), first);
+    assert.equal(warnings.length, 1);
+  });
+}
+
+test("op.put creates a node or replaces its data", async () => {
+  await using client = new Client({ servers: server });
+  for (const text of ["first", "second"]) {
+    await client.transaction([op.put("/put/node", text, { parents: true })]);
+    assert.equal((await client.get("/put/node")).text, text);
+  }
+});
+
+test("closing a client ends lead without another campaign", async () => {
+  const warnings: string[] = [];
+  const client = new Client({ servers: server, warn: (message) => warnings.push(message) });
+  const leading = client.lead("closed", (hold) => Promise.all([client.close(), hold.sleep()]));
+  await assert.rejects(leading, ClosedError);
+  assert.deepEqual(warnings, []);
 });
