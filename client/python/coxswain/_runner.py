@@ -13,7 +13,7 @@ from contextvars import ContextVar
 from typing import Any
 
 from ._errors import Closed
-from ._runtime import start_thread, unpatched, uses_gevent
+from ._runtime import SIGNAL_CHECK, start_thread, unpatched, uses_gevent
 
 
 class _ThreadSignal:
@@ -27,7 +27,9 @@ class _ThreadSignal:
         self._lock.release()
 
     def wait(self) -> None:
-        self._lock.acquire()
+        is_main = threading.get_ident() == threading.main_thread().ident
+        while not self._lock.acquire(timeout=SIGNAL_CHECK if is_main else -1):
+            pass
 
 
 class _GreenletSignal:

@@ -18,6 +18,7 @@ from ._entries import _made_here
 from ._errors import Closed
 from ._items import Item
 from ._pacing import paced
+from ._runtime import SIGNAL_CHECK
 from ._state import log
 from ._worker import Worker
 from ._writes import enter_block, leave_block
@@ -223,7 +224,9 @@ def run_threads(
         else:
             threads = [_start(slot) for _ in range(worker.policy.concurrency)]
             # A signal handler that sets the event would deadlock if it interrupted this thread's wait for it.
-            _start(await_stop).join()
+            stopper = _start(await_stop)
+            while stopper.is_alive():
+                stopper.join(SIGNAL_CHECK)
             deadline = time.monotonic() + worker.policy.stop_timeout
             with suppress(Closed):
                 run(worker.drain())

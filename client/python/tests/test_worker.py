@@ -397,3 +397,21 @@ def test_handler_that_catches_a_refused_release_keeps_its_job(client: Client) ->
     client.enqueue("released", "")
     client.consume("released", handle, stop=stop)
     assert client.queue_length("released") == 1
+
+
+@pytest.mark.parametrize("concurrency", [1, 2])
+def test_signal_that_another_thread_receives_ends_the_worker(cluster: Cluster, concurrency: int) -> None:
+    """The kernel picks any thread for a signal that was sent while the process was stopped."""
+
+    def signal_this_thread() -> None:
+        while client.state != "connected":
+            client._runner.run(asyncio.sleep(0))
+        signal.pthread_kill(threading.get_ident(), signal.SIGUSR1)
+
+    before = signal.signal(signal.SIGUSR1, lambda *_: sys.exit(0))
+    try:
+        with Client(cluster.addresses) as client, ThreadPoolExecutor() as pool, pytest.raises(SystemExit):
+            pool.submit(signal_this_thread)
+            client.consume("signalled", print, concurrency=concurrency)
+    finally:
+        signal.signal(signal.SIGUSR1, before)
