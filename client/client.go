@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/client/internal/conn"
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
 	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/network/reach"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
@@ -155,10 +156,11 @@ func dial(ctx context.Context, cfg Config, d *conn.Dialer) (*Client, error) {
 // Close closes the session and waits for its ephemeral nodes to be deleted. Pending calls complete
 // first, new calls fail with [ErrClosed], and [Client.SessionContext] is canceled.
 //
-// If ctx is done first, Close returns an error, closes the client anyway and leaves the session to
-// time out. If no server is reachable, it returns [ErrSuspect] once the session may have expired.
-// Close therefore returns within the session timeout. If the session may already have expired when
-// Close is called, it returns in about two seconds.
+// If ctx is already done, Close still closes the session, and waits at most half a second. If ctx
+// ends during the call, or that time passes, Close returns an error, closes the client anyway and
+// leaves the session to time out. If no server is reachable, it returns [ErrSuspect] once the
+// session may have expired. Close therefore returns within the session timeout. If the session may
+// already have expired when Close is called, it returns in about two seconds.
 //
 // Close returns nil if the session has expired or was handed over. In the [Renewing] state it fails
 // pending calls immediately. If Close is called more than once, the later calls wait for the first
@@ -170,6 +172,8 @@ func (c *Client) Close(ctx context.Context) error {
 	c.session.BeginClose(ErrClosed)
 	c.lease.stop(ErrClosed) // the session may be closed long before the response arrives
 	c.mu.Unlock()
+	ctx, cancel := patience.Grace(ctx) // after lease.stop, which may cancel ctx
+	defer cancel()
 	if !first {
 		select {
 		case <-c.closed:

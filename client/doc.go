@@ -9,11 +9,11 @@
 //	if err != nil {
 //		return err
 //	}
-//	defer c.Close(context.WithoutCancel(ctx)) // deletes the session's ephemeral nodes
+//	defer c.Close(ctx) // deletes the session's ephemeral nodes
 //
 // A context argument bounds only the call. The resulting session, watch or registration lasts until
-// it is closed. Cleanup during shutdown needs an uncanceled context, which is why the example uses
-// WithoutCancel. Even with such a context, Close returns within the session timeout.
+// it is closed. Close works even if its context is already done, and then waits at most half a
+// second.
 //
 // # Session states
 //

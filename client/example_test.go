@@ -24,7 +24,7 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	defer c.Close(context.WithoutCancel(ctx))
+	defer c.Close(ctx)
 
 	if _, err := c.Register(ctx, "/workers/w-", []byte("10.0.0.1:80"), client.Sequential(), client.Parents()); err != nil {
 		return err

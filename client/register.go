@@ -234,8 +234,10 @@ func (r *Registration) Set(ctx context.Context, data []byte) error {
 
 // Close stops the registration and deletes its node. It returns an error if ctx is done first or
 // the session may have expired ([ErrSuspect]); the node is still deleted on reconnect or session
-// expiry. In a final state Close returns nil.
+// expiry. If ctx is already done, Close waits up to half a second. In a final state it returns nil.
 func (r *Registration) Close(ctx context.Context) error {
+	ctx, endGrace := patience.Grace(ctx)
+	defer endGrace()
 	c := r.client
 	c.mu.Lock()
 	c.registrations.close(r)

@@ -15,7 +15,7 @@ const (
 	// withdrawGrace is how long a canceled call waits for its node to be deleted, which takes
 	// milliseconds while connected. After that the deletion continues in the background until a
 	// server is reached or the session ends.
-	withdrawGrace = 500 * time.Millisecond
+	withdrawGrace = patience.GracePeriod
 
 	// exportRetryPause is the delay between delete attempts while the client is being exported.
 	exportRetryPause = 50 * time.Millisecond
@@ -122,14 +122,16 @@ func runWithGrace(ctx context.Context, f func(context.Context) error) {
 }
 
 // contextForRelease calls end to cancel the context of the resource being released, and returns the
-// context to use for the release. That is normally ctx. If ctx derives from the resource's context,
-// end cancels ctx too, so a new context with a [withdrawGrace] timeout is returned instead.
+// context to use for the release. That is normally ctx. If ctx is already done, or end cancels it
+// because it derives from the resource's context, the result lasts for [withdrawGrace] instead.
 func contextForRelease(ctx context.Context, end context.CancelCauseFunc) (context.Context, context.CancelFunc) {
 	alive := ctx.Err() == nil
 	end(ErrReleased)
-	// Check the cause, because the caller may have canceled ctx concurrently.
-	if alive && errors.Is(context.Cause(ctx), ErrReleased) {
+	switch {
+	case errors.Is(context.Cause(ctx), ErrReleased): // not a cause to report for a timeout
 		return context.WithTimeout(detach(ctx), withdrawGrace)
+	case !alive:
+		return patience.Grace(ctx)
 	}
 	return ctx, func() {}
 }

@@ -31,9 +31,9 @@
 //	                   ├── Fence()    lets a FenceGate or external resource reject stale holders
 //	                   └── Release()  cancels the context, then frees the lock
 //
-// A context argument bounds only the call; the resulting hold or watch outlives it. During
-// shutdown, release with context.WithoutCancel(ctx), which still returns within the session
-// timeout. Use [client.Until] to range over a channel until a context is done.
+// A context argument bounds only the call; the resulting hold or watch outlives it. Release,
+// Resign, Leave and Close work even if their context is already done, and then wait at most half a
+// second. Use [client.Until] to range over a channel until a context is done.
 //
 // No lock service can stop a paused process from resuming after its lock has expired. Protect
 // actions that must not happen twice with Commit or the fencing token.

@@ -18,7 +18,7 @@ func ExampleReentrantLock() {
 		if err != nil {
 			return nil, err
 		}
-		defer h.Release(context.WithoutCancel(ctx))
+		defer h.Release(ctx)
 		// …
 		return h, nil
 	}
@@ -27,7 +27,7 @@ func ExampleReentrantLock() {
 		if err != nil {
 			return err
 		}
-		defer h.Release(context.WithoutCancel(ctx))
+		defer h.Release(ctx)
 		inner, err := withdraw(h.With(ctx)) // the context says who is asking
 		if err != nil {
 			return err

@@ -241,8 +241,9 @@ func (h *Hold) endWith(write func() error) error {
 // reachable before the session may have expired. Either way the node is deleted on reconnect or
 // session expiry. Release therefore returns within the session timeout. If the client has already
 // been disconnected for longer than the timeout, Release returns in about two seconds. If ctx is
-// the hold's own context, which Release itself cancels, Release waits up to half a second. If the
-// service rejects the deletion, Release returns that error and keeps trying in the background.
+// already done, or is the hold's own context, which Release itself cancels, Release waits up to
+// half a second. If the service rejects the deletion, Release returns that error and keeps trying
+// in the background.
 //
 // While [client.Client.Export] is in progress, Release waits for the export to succeed or fail.
 // After [client.ErrHandedOver] or [client.ErrClosed], the node remains until the session ends.

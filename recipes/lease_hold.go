@@ -159,7 +159,8 @@ func (h *LeaseHold) renewed(began time.Time) error {
 //
 // Like [Hold.Release], it returns ctx's cause if ctx is done first, or [client.ErrSuspect] if no
 // server is reachable. Either way the node is deleted on reconnect or expires. Other errors come
-// from [client.Client.Delete]. If ctx is the hold's own context, Release waits up to half a second.
+// from [client.Client.Delete]. If ctx is already done or is the hold's own context, Release waits
+// up to half a second.
 func (h *LeaseHold) Release(ctx context.Context) error {
 	ctx, cancel := contextForRelease(ctx, h.cancel)
 	defer cancel()

@@ -123,13 +123,15 @@ func (p *Partitions) Err() error {
 func (p *Partitions) Close(ctx context.Context) error {
 	p.close.Do(func() { close(p.closing) })
 	p.stop()
-	err := p.registration.Close(ctx)
+	left := make(chan error, 1)
+	go func() { left <- p.registration.Close(ctx) }() // concurrently, so that the waits do not add up
+	var overdue error
 	select {
 	case <-p.stopped:
 	case <-ctx.Done():
-		err = cmp.Or(err, p.releaseOverdue(ctx))
+		overdue = p.releaseOverdue(ctx)
 	}
-	return failed("leave", p.of.path, err)
+	return failed("leave", p.of.path, cmp.Or(<-left, overdue))
 }
 
 // releaseOverdue forcibly releases the partitions that are still held when ctx is done.

@@ -17,7 +17,7 @@ import (
 //	func transfer(ctx context.Context) error {
 //		h, err := lock.Acquire(ctx)
 //		…
-//		defer h.Release(context.WithoutCancel(ctx))
+//		defer h.Release(ctx)
 //		return withdraw(h.With(ctx)) // reenters; canceled with the request or the hold
 //	}
 //

@@ -21,13 +21,13 @@ func hello(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer c.Close(context.WithoutCancel(ctx)) // also when ctx has ended
+	defer c.Close(ctx) // works even if ctx is done
 
 	held, err := recipes.NewLock(c, "/locks/hello").Acquire(ctx) // waits its turn
 	if err != nil {
 		return err
 	}
-	defer held.Release(context.WithoutCancel(ctx))
+	defer held.Release(ctx)
 
 	_, err = held.Commit(ctx, client.CreateOp("/greetings/hello-", []byte("hello"), client.Sequential(), client.Parents()))
 	if err != nil {

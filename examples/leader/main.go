@@ -33,7 +33,7 @@ func run(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	defer c.Close(context.WithoutCancel(ctx)) // also when ctx has ended
+	defer c.Close(ctx) // works even if ctx is done
 
 	election := recipes.NewElection(c, "/elections/planner")
 	for {
@@ -47,7 +47,7 @@ func run(ctx context.Context, name string) error {
 		log.Printf("%s leads, term %d", name, term.Term())
 		err = lead(ctx, term, name)
 		log.Printf("%s leads no more: %v", name, err)
-		if err := term.Resign(context.WithoutCancel(ctx)); err != nil {
+		if err := term.Resign(ctx); err != nil {
 			log.Print(err) // the next leader has to wait until the session expires
 		}
 	}

@@ -22,13 +22,13 @@ func report(ctx context.Context, day string, work func(context.Context) ([]byte,
 	if err != nil {
 		return err
 	}
-	defer c.Close(context.WithoutCancel(ctx))
+	defer c.Close(ctx)
 
 	held, err := recipes.NewLock(c, "/locks/report").Acquire(ctx) // waits its turn
 	if err != nil {
 		return err
 	}
-	defer held.Release(context.WithoutCancel(ctx))
+	defer held.Release(ctx)
 
 	path := "/reports/" + day
 	_, done, err := c.Exists(ctx, path)

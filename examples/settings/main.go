@@ -27,7 +27,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer c.Close(context.WithoutCancel(ctx))
+	defer c.Close(ctx)
 	err = follow(ctx, c, func(l Limits) { log.Printf("%d requests per second from now on", l.Rate) })
 	if ctx.Err() == nil {
 		log.Print(err)

@@ -23,7 +23,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer c.Close(context.WithoutCancel(ctx))
+	defer c.Close(ctx)
 	registry := recipes.NewRegistry(c, "/services")
 	if len(os.Args) > 1 && os.Args[1] == "call" {
 		answer, err := call(ctx, registry)
@@ -55,7 +55,7 @@ func serve(ctx context.Context, registry *recipes.Registry, out io.Writer) error
 	if err == nil {
 		fmt.Fprintln(out, "serving at", address)
 		<-ctx.Done()
-		err = instance.Close(context.WithoutCancel(ctx)) // callers go elsewhere from now on
+		err = instance.Close(ctx) // callers go elsewhere from now on
 	}
 	server.Shutdown(context.WithoutCancel(ctx))
 	<-served

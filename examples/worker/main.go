@@ -21,7 +21,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer c.Close(context.WithoutCancel(ctx))
+	defer c.Close(ctx)
 	jobs := recipes.NewQueue(c, "/queues/jobs")
 	for _, job := range os.Args[1:] {
 		if _, err := jobs.Put(ctx, []byte(job)); err != nil {
