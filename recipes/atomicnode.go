@@ -20,10 +20,11 @@ type content struct {
 	mzxid   client.Zxid // the transaction that wrote data; 0 if the node does not exist
 	czxid   client.Zxid // the transaction that created the node
 	mtimeMS int64       // server timestamp of mzxid
+	kind    client.Kind
 }
 
 func contentOf(data []byte, stat client.Stat) content {
-	return content{data: data, mzxid: stat.Mzxid, czxid: stat.Czxid, mtimeMS: stat.MtimeMS}
+	return content{data: data, mzxid: stat.Mzxid, czxid: stat.Czxid, mtimeMS: stat.MtimeMS, kind: stat.Kind}
 }
 
 // read returns the node's content. The read is linearizable unless opts select another level.

@@ -26,9 +26,11 @@ type Barrier struct {
 	path string
 }
 
-// NewBarrier returns the barrier at path, whose parents need not exist. It does not contact the
-// service.
-func NewBarrier(c *client.Client, path string) *Barrier { return &Barrier{c: c, path: path} }
+// NewBarrier returns the barrier at /barriers/NAME, or at name if that starts with a slash. Its
+// parents need not exist. NewBarrier does not contact the service.
+func NewBarrier(c *client.Client, name string) *Barrier {
+	return &Barrier{c: c, path: pathOf(barriersRoot, name)}
+}
 
 // Raise raises the barrier if it is not already raised. It fails with ctx's cause or an error from
 // [client.Client.Create].

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // ErrNoVersion means that no value is set or the version is not in the history.
@@ -75,9 +76,10 @@ func WithHistory[T any](n int) ConfigOption[T] {
 	return func(cf *Config[T]) { cf.keep = min(max(n, 1), historyMax) }
 }
 
-// NewConfig returns the config at path, which need not exist. It does not contact the service.
-func NewConfig[T any](c *client.Client, path string, options ...ConfigOption[T]) *Config[T] {
-	cf := &Config[T]{c: c, path: path, validate: func(T) error { return nil }}
+// NewConfig returns the config at /config/NAME, or at name if that starts with a slash. It need not
+// exist. NewConfig does not contact the service.
+func NewConfig[T any](c *client.Client, name string, options ...ConfigOption[T]) *Config[T] {
+	cf := &Config[T]{c: c, path: pathOf(layout.ConfigRoot, name), validate: func(T) error { return nil }}
 	for _, o := range options {
 		o(cf)
 	}

@@ -20,6 +20,12 @@
 //	Value, Config           a shared value; versioned configuration with rollback
 //	Cache                   a consistent in-memory copy of a subtree
 //
+// # Names
+//
+// A name without a leading slash means the same as in cox and the other clients: the lock "report"
+// is at /locks/report. A name with one is a path. Constructors whose argument is called path accept
+// only paths.
+//
 // # Holds
 //
 // Acquiring a lock returns a [Hold]. Its context is canceled before the service can grant the lock

@@ -51,10 +51,11 @@ type DoubleBarrier struct {
 
 const barrierPrefix = layout.MemberPrefix
 
-// NewDoubleBarrier returns the n-member barrier at path, which need not exist. It does not contact
-// the service. Because transactions are limited to 1000 operations, n must be between 1 and 999.
-func NewDoubleBarrier(c *client.Client, path string, n int) *DoubleBarrier {
-	return &DoubleBarrier{c: c, path: path, n: n}
+// NewDoubleBarrier returns the n-member barrier at /barriers/NAME, or at name if that starts with a
+// slash. It need not exist. NewDoubleBarrier does not contact the service. Because transactions are
+// limited to 1000 operations, n must be between 1 and 999.
+func NewDoubleBarrier(c *client.Client, name string, n int) *DoubleBarrier {
+	return &DoubleBarrier{c: c, path: pathOf(barriersRoot, name), n: n}
 }
 
 // An Attendance represents a member inside a [DoubleBarrier]. Its Fence is the generation's zxid,

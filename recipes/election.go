@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // An Election chooses a leader among candidate processes, in the order they campaigned. Any process
@@ -40,8 +41,11 @@ type Election struct {
 	library Library
 }
 
-// NewElection returns the election at path, which need not exist. It does not contact the service.
-func NewElection(c *client.Client, path string) *Election { return &Election{c: c, path: path} }
+// NewElection returns the election at /elections/NAME, or at name if that starts with a slash. It
+// need not exist. NewElection does not contact the service.
+func NewElection(c *client.Client, name string) *Election {
+	return &Election{c: c, path: pathOf(layout.ElectionsRoot, name)}
+}
 
 // Campaign blocks until the caller is elected, and publishes value (at most 1 MiB) in the
 // candidate's node. If ctx is done first, the candidate withdraws and the error wraps ctx's cause.

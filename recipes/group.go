@@ -37,8 +37,11 @@ type Group struct {
 // memberPrefix is the prefix of service-assigned member names.
 const memberPrefix = layout.MemberPrefix
 
-// NewGroup returns the group at path, which need not exist. It does not contact the service.
-func NewGroup(c *client.Client, path string) *Group { return &Group{c: c, path: path} }
+// NewGroup returns the group at /groups/NAME, or at name if that starts with a slash. It need not
+// exist. NewGroup does not contact the service.
+func NewGroup(c *client.Client, name string) *Group {
+	return &Group{c: c, path: pathOf(groupsRoot, name)}
+}
 
 // A Member describes a process in a [Group].
 type Member struct {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // A Lock is a distributed mutual exclusion lock, granted in request order. Each waiter watches only
@@ -44,14 +45,19 @@ func WithLabel(data []byte) LockOption {
 	return func(s *lockSettings) { s.data = slices.Clone(data) }
 }
 
-// NewLock returns the lock at path, which need not exist. It does not contact the service.
-func NewLock(c *client.Client, path string, options ...LockOption) *Lock {
-	return NewMultiLock(c, []string{path}, options...)
+// NewLock returns the lock at /locks/NAME, or at name if that starts with a slash. It need not
+// exist. NewLock does not contact the service.
+func NewLock(c *client.Client, name string, options ...LockOption) *Lock {
+	return NewMultiLock(c, []string{name}, options...)
 }
 
-// NewMultiLock returns a lock covering all the given paths. At least one is required; duplicates
-// are ignored.
-func NewMultiLock(c *client.Client, paths []string, options ...LockOption) *Lock {
+// NewMultiLock returns a lock covering all the named locks; see [NewLock]. At least one is
+// required; duplicates are ignored.
+func NewMultiLock(c *client.Client, names []string, options ...LockOption) *Lock {
+	paths := make([]string, len(names))
+	for i, name := range names {
+		paths[i] = pathOf(layout.LocksRoot, name)
+	}
 	l := &Lock{c: c, paths: slices.Compact(slices.Sorted(slices.Values(paths)))}
 	for _, o := range options {
 		o(&l.settings)

@@ -67,10 +67,11 @@ type Once struct {
 // canceled, must return an error; otherwise it may be recorded as finished.
 type Step func(ctx context.Context, h *Hold) (result []byte, ops []client.Op, err error)
 
-// NewOnce returns the Once at path, which need not exist. It does not contact the service. Results
-// are retained for remember, from 1 ms to 34 years on the service's clock.
-func NewOnce(c *client.Client, path string, remember time.Duration) *Once {
-	return &Once{c: c, path: path, remember: remember}
+// NewOnce returns the Once at /once/NAME, or at name if that starts with a slash. It need not
+// exist. NewOnce does not contact the service. Results are retained for remember, from 1 ms to 34
+// years on the service's clock.
+func NewOnce(c *client.Client, name string, remember time.Duration) *Once {
+	return &Once{c: c, path: pathOf(onceRoot, name), remember: remember}
 }
 
 // Do returns the retained result for key. If there is none, it runs step, stores and returns the

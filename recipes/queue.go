@@ -85,8 +85,11 @@ const (
 // ErrEmpty means that the queue contains no unclaimed item.
 var ErrEmpty = errors.New("no item to take")
 
-// NewQueue returns the queue at path, which need not exist. It does not contact the service.
-func NewQueue(c *client.Client, path string) *Queue { return &Queue{c: c, path: path} }
+// NewQueue returns the queue at /queues/NAME, or at name if that starts with a slash. It need not
+// exist. NewQueue does not contact the service.
+func NewQueue(c *client.Client, name string) *Queue {
+	return &Queue{c: c, path: pathOf(layout.QueuesRoot, name)}
+}
 
 // Through returns a view of q whose Cancel, Move, Requeue, Pause, Resume, Schedule and Unschedule
 // make their change through commit. They may call it more than once, until a call succeeds.

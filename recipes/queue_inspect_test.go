@@ -69,7 +69,7 @@ func TestQueueRejectsForeignNames(t *testing.T) {
 		wantError(t, claim, errorOf(q.RetryOps(ctx, claim, 0)), client.ErrBadArguments)
 	}
 	var listing error
-	for _, err := range recipes.NewQueue(dial(t), "relative").Items(ctx) {
+	for _, err := range recipes.NewQueue(dial(t), "a//b").Items(ctx) {
 		listing = err
 	}
 	wantError(t, "Items", listing, client.ErrBadArguments)

@@ -10,16 +10,18 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
-// Move atomically removes the item from its queue and adds it to the queue whose path is to. It
-// returns the item's ID. The item keeps its ID, data, priority, ACL and errors, and its delivery
-// count starts over. It does not count as failed there; see [Delivery.Fail].
+// Move atomically removes the item from its queue and adds it to the queue named to, as in
+// [NewQueue]. It returns the item's ID. The item keeps its ID, data, priority, ACL and errors, and
+// its delivery count starts over. It does not count as failed there; see [Delivery.Fail].
 //
 // Move ends the delivery and fails as [Delivery.Ack] does. It fails with [client.ErrNoAuth] if the
 // item's ACL has digest entries that the caller may not read.
 func (d *Delivery) Move(ctx context.Context, to string) (string, error) {
 	d.triedToEnd.Store(true)
+	to = pathOf(layout.QueuesRoot, to)
 	if err := d.queue.checkTarget("move", to); err != nil {
 		return "", err
 	}
@@ -38,6 +40,7 @@ func (d *Delivery) Move(ctx context.Context, to string) (string, error) {
 // in its new queue. The item keeps its remaining delay, as measured by the local clock. See
 // [Queue.Cancel] for the format of id and the errors.
 func (q *Queue) Move(ctx context.Context, id, to string) (string, error) {
+	to = pathOf(layout.QueuesRoot, to)
 	if err := q.checkTarget("move", to); err != nil {
 		return "", err
 	}

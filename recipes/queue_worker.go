@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 const (
@@ -39,8 +40,8 @@ type WorkerOptions struct {
 	// forever.
 	MaxAttempts int
 
-	// FailedQueue is the path of a queue to which failed jobs move. By default they stay in their
-	// own queue; see [Queue.Failed].
+	// FailedQueue names a queue, as in [NewQueue], to which failed jobs move. By default they stay
+	// in their own queue; see [Queue.Failed].
 	FailedQueue string
 
 	// RetryDelay is the delay after a job's first attempt, by default a second. It doubles with
@@ -99,6 +100,7 @@ func (o WorkerOptions) policy(q *Queue) (queueitem.Policy, error) {
 // use an attempt. It survives outages and session renewal. If the session expires during a job,
 // the client renews it only with [client.Config.Renew].
 func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Delivery) error, options WorkerOptions) error {
+	options.FailedQueue = pathOf(layout.QueuesRoot, options.FailedQueue)
 	policy, err := options.policy(q)
 	if err != nil {
 		return err

@@ -48,7 +48,7 @@ func TestConsumeRejectsBadOptions(t *testing.T) {
 		{Concurrency: -1}, {RetryDelay: -1}, {StopTimeout: -1}, {MaxRetryDelay: -1},
 		{RetryDelay: time.Hour, MaxRetryDelay: time.Minute}, {RetryDelay: recipes.DelayMax + 1},
 		{FailedQueue: "/q/items/x"}, {MaxAttempts: -1, FailedQueue: "/failed"},
-		{MaxAttempts: 3, FailedQueue: "failed"}, {MaxAttempts: 3, FailedQueue: "/q"}, {MaxAttempts: 3, FailedQueue: "/q/"},
+		{MaxAttempts: 3, FailedQueue: "a//b"}, {MaxAttempts: 3, FailedQueue: "/q"}, {MaxAttempts: 3, FailedQueue: "/q/"},
 	} {
 		err := q.Consume(within(t), func(context.Context, *recipes.Delivery) error { return nil }, options)
 		if !errors.Is(err, client.ErrBadArguments) {

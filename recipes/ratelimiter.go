@@ -2,7 +2,6 @@ package recipes
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 )
 
@@ -44,8 +44,9 @@ import (
 // Client wall clocks do not matter. A server whose clock is wrong can add about one second's tokens.
 // The bucket does not refill while the cluster is down.
 //
-// Taking tokens costs one write, which concurrent calls share. A wait or a denial usually
-// costs a read. A wait of more than a quarter of a second also costs a watch and another read.
+// Taking tokens costs one write, which concurrent calls share. The first call, a wait or a denial
+// usually costs a read. A wait of more than a quarter of a second also costs a watch and another
+// read.
 //
 // A RateLimiter is safe for concurrent use, and serves its calls in order. It runs goroutines until
 // shortly after the last call completes or is canceled.
@@ -61,6 +62,8 @@ type RateLimiter struct {
 	short   bool            // the serving goroutine is waiting for tokens for the first request
 	holding bool            // the serving goroutine holds a reservation
 	wake    chan struct{}
+	drained time.Time // while short is set, about when the waiting requests will have their tokens
+	rate    float64   // the rate by which drained was computed
 
 	rescheduled atomic.Bool // set by watchSchedule, and cleared by the serving goroutine
 
@@ -103,11 +106,12 @@ func (r *tokenRequest) finish(err error) {
 	close(r.done)
 }
 
-// NewRateLimiter returns the limiter at path, which need not exist. It does not contact the
-// service. rate, in tokens per second, and burst must be positive. Share one RateLimiter per path
-// within a process, so that its calls share writes and reservations.
-func NewRateLimiter(c *client.Client, path string, rate float64, burst int) *RateLimiter {
-	node := atomicNode{c: c, path: path}
+// NewRateLimiter returns the limiter at /limiters/NAME, or at name if that starts with a slash. It
+// need not exist. NewRateLimiter does not contact the service. rate, in tokens per second, and
+// burst must be positive. Share one RateLimiter per path within a process, so that its calls share
+// writes and reservations.
+func NewRateLimiter(c *client.Client, name string, rate float64, burst int) *RateLimiter {
+	node := atomicNode{c: c, path: pathOf(layout.LimitersRoot, name)}
 	full := fullBucket(rate, burst)
 	l := &RateLimiter{node: node, new: full, wake: make(chan struct{}, 1)}
 	l.reserver = newReserver(node, full, l.checkLimit)
@@ -119,14 +123,27 @@ func NewRateLimiter(c *client.Client, path string, rate float64, burst int) *Rat
 // first, the tokens may still be taken.
 //
 // Allow fails with [client.ErrBadArguments] if n exceeds the burst or the limit is invalid,
-// [ErrInvalid] if another program overwrote the node, or an error from [client.Client.Get],
-// [client.Client.Set] or [client.Client.Create].
+// [ErrInvalid] if the node holds something other than a limiter, or an error from
+// [client.Client.Get], [client.Client.Set] or [client.Client.Create].
 func (l *RateLimiter) Allow(ctx context.Context, n int) (bool, error) {
-	err := l.submit(ctx, n, false, time.Time{})
-	if _, short := err.(shortageError); short {
-		return false, nil
+	granted, _, err := l.Attempt(ctx, n)
+	return granted, err
+}
+
+// Attempt is like [RateLimiter.Allow], but with a refusal also returns a positive estimate of when
+// the tokens will be available, as for a Retry-After header. Other callers may take them first.
+func (l *RateLimiter) Attempt(ctx context.Context, n int) (granted bool, retryAfter time.Duration, err error) {
+	retryAfter, err = l.take(ctx, n, 0)
+	return retryAfter == 0 && err == nil, retryAfter, err
+}
+
+// take takes n tokens if they are available within wait, and otherwise returns a positive duration.
+func (l *RateLimiter) take(ctx context.Context, n int, wait time.Duration) (retryAfter time.Duration, _ error) {
+	err := l.submit(ctx, n, wait > 0, time.Now().Add(wait))
+	if short, ok := err.(shortageError); ok {
+		return max(time.Duration(short), time.Millisecond), nil
 	}
-	return err == nil, failed("allow", l.node.path, err)
+	return 0, failed("allow", l.node.path, err)
 }
 
 // Wait blocks until it takes n tokens. If they cannot be available by ctx's deadline, it takes none
@@ -146,20 +163,13 @@ func (l *RateLimiter) Wait(ctx context.Context, n int) error {
 func TakeTokens(ctx context.Context, c *client.Client, path string, rate float64, burst, n int, wait time.Duration) (retryAfter time.Duration, _ error) {
 	l := NewRateLimiter(c, path, rate, burst)
 	l.quiet.Store(true)
-	err := l.submit(ctx, n, wait > 0, time.Now().Add(wait))
-	if short, ok := err.(shortageError); ok {
-		return max(time.Duration(short), time.Millisecond), nil
-	}
-	return 0, failed("allow", path, err)
+	return l.take(ctx, n, wait)
 }
 
 // SetLimit stores a rate and burst permanently, for all processes. The new rate applies within a
 // few round trips, although a Wait that has no reservation yet may take ten seconds to see a higher
 // one. The bucket keeps its tokens, up to the new burst, and reserved tokens refill at the new
-// rate. A bucket that another program overwrote restarts empty.
-//
-// SetLimit fails with [client.ErrBadArguments] or an error from [client.Client.Get],
-// [client.Client.Set] or [client.Client.Create].
+// rate. SetLimit fails like [RateLimiter.Allow].
 func (l *RateLimiter) SetLimit(ctx context.Context, rate float64, burst int) error {
 	return failed("limit", l.node.path, l.setLimit(ctx, fullBucket(rate, burst)))
 }
@@ -176,24 +186,23 @@ func (l *RateLimiter) setLimit(ctx context.Context, next tokenbucket.Bucket) err
 	return err
 }
 
-// storeLimit stores the limit of next. It creates, adopts or replaces the bucket as needed.
+// storeLimit stores the limit of next. It creates or adopts the bucket as needed.
 func (l *RateLimiter) storeLimit(ctx context.Context, next tokenbucket.Bucket) error {
-	op := plumbing.ReserveOp(l.node.path, tokenbucket.SetLimit(next.Rate, next.Burst))
+	c, path, request := l.node.c, l.node.path, tokenbucket.SetLimit(next.Rate, next.Burst)
 	for {
-		_, err := l.node.c.Multi(ctx, op)
-		if errors.Is(err, client.ErrNoNode) {
-			_, err = l.node.c.Multi(ctx, client.CreateOp(l.node.path, next.Encode(), client.Parents(), client.IfAbsent()), op)
+		now, err := readBucket(ctx, l.node, local)
+		switch {
+		case err != nil:
+			return err
+		case now.czxid == 0:
+			_, err = c.Multi(ctx, client.CreateOp(path, next.Encode(), client.ContainerParents()), plumbing.ReserveOp(path, request))
+		default:
+			_, err = c.Multi(ctx, plumbing.ReserveOp(path, request, client.IfCzxid(now.czxid)))
 		}
-		if !errors.Is(err, client.ErrMismatch) {
+		if !isConflict(err) {
 			return err
 		}
-		err = adoptBucket(ctx, l.node)
-		if errors.Is(err, ErrInvalid) {
-			next.Level = 0
-			_, err = l.node.set(ctx, next.Encode())
-			return err
-		}
-		if err != nil {
+		if err := adoptBucket(ctx, l.node, next); err != nil {
 			return err
 		}
 	}

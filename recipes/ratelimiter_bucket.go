@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -34,18 +35,34 @@ func (l *RateLimiter) validateLimit(b tokenbucket.Bucket) error {
 	return nil
 }
 
-// adoptBucket converts a bucket that was stored for clients to refill, as they did before 0.9.0,
-// into one that the cluster refills. It keeps the limit and the tokens. If the node changes
-// meanwhile, it writes nothing, and the caller's next request shows whether to call it again.
-func adoptBucket(ctx context.Context, x atomicNode) error {
-	now, err := x.read(ctx)
+// readBucket is like [atomicNode.read], but fails unless a limiter may write the node: it must be a
+// bucket, missing, or empty like the parent of another limiter. The cluster alone would accept any
+// JSON with a rate and a burst, such as a configuration.
+func readBucket(ctx context.Context, x atomicNode, level client.ReadOption) (content, error) {
+	now, err := x.read(ctx, level)
+	_, valid := tokenbucket.Parse(now.data)
+	isBucket := valid && bytes.Contains(now.data, []byte(`"taken"`))
+	isEmpty := len(now.data) == 0 && now.kind != client.KindEphemeral && now.kind != client.KindTTL
+	if err == nil && !isBucket && !isEmpty {
+		err = invalid(errors.New("the node is not a rate limiter; use another name, or delete the node"))
+	}
+	return now, err
+}
+
+// adoptBucket prepares a node in which the cluster has rejected a request. An empty node gets the
+// bucket full. A bucket that was stored for clients to refill, as they did before 0.9.0, becomes one
+// that the cluster refills, and keeps its limit and tokens. If the node changes meanwhile,
+// adoptBucket writes nothing, and the caller's next request shows whether to call it again.
+func adoptBucket(ctx context.Context, x atomicNode, full tokenbucket.Bucket) error {
+	now, err := readBucket(ctx, x, linearizable)
 	if err != nil || now.mzxid == 0 {
 		return err
 	}
-	b, valid := tokenbucket.Parse(now.data)
-	if !valid {
-		return invalid(errors.New("the node is not a token bucket; call SetLimit to replace it"))
+	if len(now.data) == 0 {
+		_, _, err = x.compareAndSet(ctx, now.mzxid, full.Encode(), nil, nil)
+		return err
 	}
+	b, _ := tokenbucket.Parse(now.data)
 	if err := dismissWaiters(ctx, x); err != nil || b.Reserves() {
 		return err
 	}

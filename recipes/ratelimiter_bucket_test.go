@@ -79,3 +79,62 @@ func TestRateLimiterKeepsLimitWhileProcessesAdoptTogether(t *testing.T) {
 		}
 	})
 }
+
+func TestRateLimiterNamesNest(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		c, ctx := dial(t), within(t)
+		must(t, recipes.NewRateLimiter(c, "stored/export", 1, 1).SetLimit(ctx, 1, 1))
+		must(t, recipes.NewRateLimiter(c, "stored", 1, 1).SetLimit(ctx, 1, 1))
+		for _, name := range []string{"acme/export", "acme", "stored/export", "stored"} {
+			l := recipes.NewRateLimiter(c, name, 1, 1)
+			for _, want := range []bool{true, false} {
+				if granted, err := l.Allow(ctx, 1); granted != want || err != nil {
+					t.Errorf("%s: %t, %v; want %t", name, granted, err, want)
+				}
+			}
+		}
+	})
+}
+
+func TestRateLimiterOverwritesNoOtherNode(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		c, ctx := dial(t), within(t)
+		for i, create := range []func(path string) client.Op{
+			func(path string) client.Op { return client.CreateOp(path, []byte(`{"rate":5,"burst":10}`)) },
+			func(path string) client.Op { return client.CreateOp(path, []byte("text")) },
+			func(path string) client.Op { return client.CreateOp(path, nil, client.Ephemeral()) },
+		} {
+			path := fmt.Sprint("/n", i)
+			earlier := recipes.NewRateLimiter(c, path, 1000, 1000)
+			must(t, earlier.Wait(ctx, 1))
+			must(t, errorOf(c.Multi(ctx, client.DeleteOp(path), create(path))))
+			for _, l := range []*recipes.RateLimiter{earlier, recipes.NewRateLimiter(c, path, 1, 1)} {
+				wantError(t, "Allow", errorOf(l.Allow(ctx, 1)), recipes.ErrInvalid)
+				wantError(t, "SetLimit", l.SetLimit(ctx, 1, 1), recipes.ErrInvalid)
+			}
+			if n, err := c.Get(ctx, path); n.Stat.Version != 0 || err != nil {
+				t.Errorf("%s holds %s: %v", path, n.Data, err)
+			}
+		}
+	})
+}
+
+func TestRateLimiterAttemptSaysHowLongToWait(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		l, ctx := recipes.NewRateLimiter(dial(t), "/r", 0.1, 1), within(t)
+		attempt := func(want time.Duration) {
+			t.Helper()
+			granted, retryAfter, err := l.Attempt(ctx, 1)
+			if granted != (want == 0) || retryAfter.Round(time.Second) != want || err != nil {
+				t.Errorf("%t, %v, %v; want a wait of %v", granted, retryAfter, err, want)
+			}
+		}
+		attempt(0)
+		attempt(10 * time.Second)
+		waited := make(chan error)
+		go func() { waited <- l.Wait(ctx, 1) }()
+		time.Sleep(2 * time.Second)
+		attempt(18 * time.Second)
+		must(t, <-waited)
+	})
+}

@@ -2,12 +2,9 @@ package recipes
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/coxswain-io/coxswain/client"
 )
 
 // bucketPauseMax is the longest a waiting process goes without rereading the bucket. In the
@@ -33,8 +30,8 @@ func (l *RateLimiter) submit(ctx context.Context, n int, patient bool, deadline 
 	r := &tokenRequest{ctx: ctx, n: n, waits: patient, began: time.Now(), deadline: deadline, done: make(chan struct{})}
 	l.mu.Lock()
 	if l.short && !patient {
-		l.mu.Unlock()
-		return shortageError(0)
+		defer l.mu.Unlock()
+		return shortageError(max(time.Until(l.drained), 0) + refillTime(float64(n), l.rate))
 	}
 	l.line = append(l.line, r)
 	signal(l.wake)
@@ -117,9 +114,9 @@ func (l *RateLimiter) serveBatch(batch []*tokenRequest) {
 		l.reserver.stale = true
 	}
 	pause, err := l.reserver.takeTokens(batch)
-	if errors.Is(err, client.ErrMismatch) {
+	if isConflict(err) {
 		l.reserver.forget()
-		err = adoptBucket(detach(batch[0].ctx), l.node)
+		err = adoptBucket(detach(batch[0].ctx), l.node, l.new)
 	}
 	l.mu.Lock()
 	for _, r := range batch {
@@ -129,6 +126,9 @@ func (l *RateLimiter) serveBatch(batch []*tokenRequest) {
 	}
 	l.line = slices.DeleteFunc(l.line, func(r *tokenRequest) bool { return r.decided })
 	l.short = pause > 0 && len(l.wake) == 0
+	if l.short {
+		l.drained, l.rate = time.Now().Add(l.reserver.timeToServe(l.line)), l.reserver.view.Rate
+	}
 	l.holding = l.reserver.held.tokens > 0
 	l.mu.Unlock()
 	if pause > unwatchedPauseMax && l.reserver.held.tokens > 0 {

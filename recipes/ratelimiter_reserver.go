@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -241,8 +242,7 @@ func (v *reserver) reserve(ctx context.Context, batch, viable []*tokenRequest) (
 	if errors.Is(err, client.ErrNoNode) {
 		v.forget()
 		viable = v.reject(batch, v.view.Level)
-		create := client.CreateOp(v.node.path, v.new.Encode(), client.Parents(), client.Provisional(), client.IfAbsent())
-		result, err = v.sendCalls(ctx, viable, create)
+		result, err = v.createAndSendCalls(ctx, viable)
 	}
 	if err != nil || len(viable) == 0 {
 		return 0, err
@@ -268,13 +268,48 @@ func (v *reserver) reserve(ctx context.Context, batch, viable []*tokenRequest) (
 	return pause, nil
 }
 
-// sendCalls sends a reservation for requests, if there are any, after the operations in first.
-func (v *reserver) sendCalls(ctx context.Context, requests []*tokenRequest, first ...client.Op) (client.Result, error) {
+// sendCalls sends a reservation for requests, if there are any. It writes only to a node that
+// [readBucket] has accepted, or that this process has created.
+func (v *reserver) sendCalls(ctx context.Context, requests []*tokenRequest) (client.Result, error) {
 	if len(requests) == 0 {
 		return client.Result{}, nil
 	}
+	czxid := v.view.czxid
+	if czxid == 0 {
+		now, err := readBucket(ctx, v.node, local)
+		if err != nil || now.czxid == 0 {
+			return client.Result{}, cmp.Or(err, client.ErrNoNode)
+		}
+		czxid = now.czxid
+	}
+	return v.write(ctx, true, v.reserveOp(requests, client.IfCzxid(czxid)))
+}
+
+// createAndSendCalls is like sendCalls for a bucket that does not exist.
+func (v *reserver) createAndSendCalls(ctx context.Context, requests []*tokenRequest) (client.Result, error) {
+	if len(requests) == 0 {
+		return client.Result{}, nil
+	}
+	create := client.CreateOp(v.node.path, v.new.Encode(), client.Parents(), client.Provisional())
+	result, err := v.write(ctx, true, create, v.reserveOp(requests))
+	if errors.Is(err, client.ErrNodeExists) {
+		return v.sendCalls(ctx, requests)
+	}
+	return result, err
+}
+
+func (v *reserver) reserveOp(requests []*tokenRequest, guards ...client.WriteOption) client.Op {
 	request := tokenbucket.WithLimit(tokenbucket.Reserve(v.view.callsFor(requests)...), v.new.Rate, v.new.Burst)
-	return v.write(ctx, true, append(first, plumbing.ReserveOp(v.node.path, request))...)
+	return plumbing.ReserveOp(v.node.path, request, guards...)
+}
+
+// timeToServe estimates how long it takes until requests have their tokens.
+func (v *reserver) timeToServe(requests []*tokenRequest) time.Duration {
+	missing := -float64(v.held.tokens) - v.view.highestLevel()
+	for _, r := range requests {
+		missing += float64(r.n)
+	}
+	return refillTime(missing, v.view.Rate)
 }
 
 // schedule computes from the view when the reservation is due.

@@ -120,6 +120,8 @@ func TestRateLimiterHasTheLimitOfTheNode(t *testing.T) {
 		if _, err := first.Allow(within(t), 1); !errors.Is(err, recipes.ErrInvalid) {
 			t.Error(err)
 		}
+		wantError(t, "SetLimit", first.SetLimit(within(t), 1000, 1000), recipes.ErrInvalid)
+		must(t, errorOf(c.Set(within(t), path, nil)))
 		if err := first.SetLimit(within(t), 1000, 1000); err != nil {
 			t.Fatal(err)
 		}

@@ -33,10 +33,11 @@ type ReentrantLock struct {
 	lock *Lock
 }
 
-// NewReentrantLock returns the lock at path, which need not exist. It does not contact the service.
-// Reentry does not extend to other ReentrantLock values, even for the same path.
-func NewReentrantLock(c *client.Client, path string, options ...LockOption) *ReentrantLock {
-	return &ReentrantLock{NewLock(c, path, options...)}
+// NewReentrantLock returns the lock at /locks/NAME, or at name if that starts with a slash. It need
+// not exist. NewReentrantLock does not contact the service. Reentry does not extend to other
+// ReentrantLock values, even for the same path.
+func NewReentrantLock(c *client.Client, name string, options ...LockOption) *ReentrantLock {
+	return &ReentrantLock{NewLock(c, name, options...)}
 }
 
 // Acquire reenters the lock if ctx derives from an acquisition that has not been fully released. If

@@ -46,10 +46,10 @@ type RWLock struct {
 	lock *Lock
 }
 
-// NewRWLock returns the lock at path, which need not exist. It does not contact the service.
-// [WithLabel] applies to readers as well as writers.
-func NewRWLock(c *client.Client, path string, options ...LockOption) *RWLock {
-	return &RWLock{NewLock(c, path, options...)}
+// NewRWLock returns the lock at /locks/NAME, or at name if that starts with a slash. It need not
+// exist. NewRWLock does not contact the service. [WithLabel] applies to readers as well as writers.
+func NewRWLock(c *client.Client, name string, options ...LockOption) *RWLock {
+	return &RWLock{NewLock(c, name, options...)}
 }
 
 // Write blocks until the lock is acquired for writing. It fails like [Lock.Acquire].

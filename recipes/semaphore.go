@@ -70,10 +70,11 @@ func (e *PermitsError) Error() string {
 	return fmt.Sprintf("%d permits are set, not %d", e.Set, e.Asked)
 }
 
-// NewSemaphore returns the semaphore at path, which need not exist. It does not contact the
-// service. permits must be positive, or 0 to use the limit that [Semaphore.SetPermits] stored.
-func NewSemaphore(c *client.Client, path string, permits int) *Semaphore {
-	s := &Semaphore{c: c, path: path}
+// NewSemaphore returns the semaphore at /semaphores/NAME, or at name if that starts with a slash.
+// It need not exist. NewSemaphore does not contact the service. permits must be positive, or 0 to
+// use the limit that [Semaphore.SetPermits] stored.
+func NewSemaphore(c *client.Client, name string, permits int) *Semaphore {
+	s := &Semaphore{c: c, path: pathOf(layout.SemaphoresRoot, name)}
 	s.permits.Store(int64(permits))
 	return s
 }

@@ -23,7 +23,7 @@ func hello(ctx context.Context) error {
 	}
 	defer c.Close(ctx) // works even if ctx is done
 
-	held, err := recipes.NewLock(c, "/locks/hello").Acquire(ctx) // waits its turn
+	held, err := recipes.NewLock(c, "hello").Acquire(ctx) // waits its turn
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func run(ctx context.Context, name string) error {
 	}
 	defer c.Close(ctx) // works even if ctx is done
 
-	election := recipes.NewElection(c, "/elections/planner")
+	election := recipes.NewElection(c, "planner")
 	for {
 		term, err := election.Campaign(ctx, []byte(name)) // waits until this process leads
 		if errors.Is(err, client.ErrSessionExpired) {

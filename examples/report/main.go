@@ -24,7 +24,7 @@ func report(ctx context.Context, day string, work func(context.Context) ([]byte,
 	}
 	defer c.Close(ctx)
 
-	held, err := recipes.NewLock(c, "/locks/report").Acquire(ctx) // waits its turn
+	held, err := recipes.NewLock(c, "report").Acquire(ctx) // waits its turn
 	if err != nil {
 		return err
 	}

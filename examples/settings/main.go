@@ -36,7 +36,7 @@ func main() {
 
 // follow calls apply with the present limits and with each later value, until ctx ends.
 func follow(ctx context.Context, c *client.Client, apply func(Limits)) error {
-	limits := recipes.NewConfig(c, "/config/limits", recipes.WithValidation(func(l Limits) error {
+	limits := recipes.NewConfig(c, "limits", recipes.WithValidation(func(l Limits) error {
 		if l.Rate < 1 {
 			return errors.New("the rate must be at least 1") // such a value is not applied
 		}

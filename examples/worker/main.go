@@ -22,7 +22,7 @@ func main() {
 		log.Fatal(err)
 	}
 	defer c.Close(ctx)
-	jobs := recipes.NewQueue(c, "/queues/jobs")
+	jobs := recipes.NewQueue(c, "jobs")
 	for _, job := range os.Args[1:] {
 		if _, err := jobs.Put(ctx, []byte(job)); err != nil {
 			log.Print(err)
