@@ -36,7 +36,9 @@ func (c *core) recycle(cl *machine.Call) {
 // ([*Error], [ErrClosed]) or the service. On success cl holds the reply; after an error it must not
 // be used.
 func (c *Client) do(ctx context.Context, cl *machine.Call, op, path string) error {
-	c.warnOfIgnoredNamespace(ctx)
+	if err := c.checkEnvironment(ctx, cl.Kind, op, path); err != nil {
+		return err
+	}
 	addIdempotencyKey(ctx, cl)
 	p := patience.Of(ctx)
 	cl.Revocable, cl.MustSend = p.Revocable, p.MustSend

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/network/addr"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -34,9 +35,10 @@ type Config struct {
 	// Servers is set. Dial fails if the path suffix is outside that namespace, and in the cases in
 	// which [Client.Namespace] fails.
 	//
-	// The client ignores COXSWAIN_NAMESPACE. If Servers is set, it also ignores the path suffix in
-	// COXSWAIN_SERVERS. If an ignored setting selects a namespace and the client's first request is
-	// made outside that namespace, the client logs a warning, unless [Client.Namespace] was called.
+	// If Servers is set, the client ignores the path suffix in COXSWAIN_SERVERS, and logs a warning
+	// if that selects another namespace. COXSWAIN_NAMESPACE selects none in Go. While it is set,
+	// requests fail with [ErrBadArguments] until the program has used that namespace or called
+	// [Client.Namespace].
 	Servers []string
 
 	// Preferred optionally lists the Servers to try first, such as those in the local zone. A
@@ -142,9 +144,10 @@ type Config struct {
 	secret *rereader[Secret]     // rereads PasswordFile or TokenFile; nil without them
 	roots  func() *x509.CertPool // rereads CAFile; nil without it
 
-	ownServers    bool   // Servers was set explicitly rather than defaulted
-	namespace     string // from COX_NAMESPACE
-	namespaceRoot bool   // root is from COX_NAMESPACE alone
+	ownServers     bool   // Servers was set explicitly rather than defaulted
+	namespace      string // from COX_NAMESPACE
+	namespaceAlias string // from COXSWAIN_NAMESPACE
+	namespaceRoot  bool   // root is from COX_NAMESPACE alone
 }
 
 // A Trace is a W3C trace context. The zero value means no trace.
@@ -172,15 +175,16 @@ func (cfg Config) validate() (Config, error) {
 			}
 		}
 		cfg.Servers, cfg.root = servers, chroot(root)
+		credentials := clientenv.ReadCredentials()
 		if len(servers) > 0 && cfg.PasswordFile == "" && cfg.TokenFile == "" {
-			if cfg, err = cfg.loginFromEnvironment(); err != nil {
+			if cfg, err = cfg.loginFromEnvironment(credentials); err != nil {
 				return cfg, err
 			}
 		}
 		if len(servers) > 0 && cfg.TLS == nil && cfg.DialContext == nil && cfg.CAFile == "" {
-			cfg.CAFile = os.Getenv(caVariable)
-			if cfg.TLS, err = LoadTLS(cfg.CAFile, os.Getenv(certVariable), os.Getenv(keyVariable)); err != nil {
-				return cfg, fmt.Errorf("environment variables %s, %s and %s: %w", caVariable, certVariable, keyVariable, err)
+			cfg.CAFile = credentials.CA
+			if cfg.TLS, err = LoadTLS(cfg.CAFile, credentials.Cert, credentials.Key); err != nil {
+				return cfg, fmt.Errorf("environment variables COX_CA, COX_CERT and COX_KEY: %w", err)
 			}
 		}
 	}

@@ -91,10 +91,4 @@ const (
 
 	// serversVariable names the environment variable used when Config lists no servers.
 	serversVariable = "COXSWAIN_SERVERS"
-
-	// Environment variables that name the TLS files for the servers in serversVariable.
-	caVariable, certVariable, keyVariable = "COX_CA", "COX_CERT", "COX_KEY"
-
-	// Environment variables that name the user, the password file and the token file.
-	userVariable, passwordVariable, tokenFileVariable = "COX_USER", "COX_PASSWORD_FILE", "COX_TOKEN_FILE"
 )

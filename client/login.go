@@ -15,6 +15,7 @@ import (
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
 	"github.com/coxswain-io/coxswain/internal/base/tokentext"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -118,22 +119,20 @@ func (cfg Config) login() (Config, error) {
 
 // loginFromEnvironment returns cfg with credentials from the environment, unless cfg already
 // specifies any.
-func (cfg Config) loginFromEnvironment() (Config, error) {
+func (cfg Config) loginFromEnvironment(env clientenv.Credentials) (Config, error) {
 	if cfg.User != "" || !cfg.Password.IsZero() || !cfg.Token.IsZero() {
 		return cfg, nil
 	}
-	cfg.User = os.Getenv(userVariable)
-	cfg.PasswordFile, cfg.TokenFile = os.Getenv(passwordVariable), os.Getenv(tokenFileVariable)
+	cfg.User, cfg.PasswordFile, cfg.TokenFile = env.User, env.PasswordFile, env.TokenFile
 	for _, from := range [...]struct {
-		variable string
-		to       *Secret
-	}{{passwordVariable, &cfg.Password}, {tokenFileVariable, &cfg.Token}} {
-		file := os.Getenv(from.variable)
-		if file == "" {
+		variable, file string
+		to             *Secret
+	}{{"COX_PASSWORD_FILE", env.PasswordFile, &cfg.Password}, {"COX_TOKEN_FILE", env.TokenFile, &cfg.Token}} {
+		if from.file == "" {
 			continue
 		}
 		var err error
-		if *from.to, err = ReadSecret(file); err != nil {
+		if *from.to, err = ReadSecret(from.file); err != nil {
 			return cfg, fmt.Errorf("environment variable %s: %w", from.variable, err)
 		}
 	}

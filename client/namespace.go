@@ -61,7 +61,7 @@ func (c *Client) checkNamespaceVariable(ctx context.Context) error {
 	if name == "" {
 		return nil
 	}
-	// The warning about ignored variables is for the program's first request, not for this one.
+	// The check of the other variables is for the program's first request, not for this one.
 	c.namespaceChosen.Store(true)
 	defer c.namespaceChosen.Store(false)
 	if err := c.checkNamespace(ctx, name); err != nil {
@@ -78,6 +78,7 @@ func (c *Client) checkNamespaceVariable(ctx context.Context) error {
 // applyNamespaceVariable roots the client at the namespace in COX_NAMESPACE, unless the path in
 // COXSWAIN_SERVERS is already inside it.
 func (cfg *Config) applyNamespaceVariable() error {
+	cfg.namespaceAlias = os.Getenv(clientenv.Namespace)
 	name := os.Getenv(clientenv.CoxNamespace)
 	if name == "" {
 		return nil
@@ -97,20 +98,24 @@ func (cfg *Config) applyNamespaceVariable() error {
 	return nil
 }
 
-// warnOfIgnoredNamespace logs a warning if the session's first request is outside a namespace that
-// the environment selects for other clients. The check cannot run in Dial, because the program may
-// still select the namespace with [Client.Namespace].
-func (c *Client) warnOfIgnoredNamespace(ctx context.Context) {
+// checkEnvironment fails if the program is about to start work outside the namespace in
+// COXSWAIN_NAMESPACE, and warns if it ignores a namespace in a server list. The check cannot run in
+// Dial, because the program may still select a namespace with [Client.Namespace] or a chroot.
+func (c *Client) checkEnvironment(ctx context.Context, kind wire.Kind, op, path string) error {
 	if c.namespaceChosen.Load() {
-		return
+		return nil
 	}
-	chosenMeanwhile := c.namespaceChosen.Swap(true)
-	if chosenMeanwhile {
-		return
+	if op == "ping" || slices.Contains([]wire.Kind{wire.Sync, wire.Access, wire.Namespaces, wire.CloseSession}, kind) {
+		return nil // these use none of the program's nodes
 	}
+	if err := clientenv.CheckRoot(string(c.root), c.cfg.namespaceAlias); err != nil {
+		return &Error{Code: wire.CodeBadArguments, Op: op, Path: path, Detail: err.Error()}
+	}
+	c.namespaceChosen.Store(true)
 	clientenv.WarnOnce(string(c.root), c.cfg.ownServers, func(warning string) {
 		slog.WarnContext(ctx, "coxswain: "+warning)
 	})
+	return nil
 }
 
 // Namespaces returns the namespaces whose roots the client may read, sorted by name. A view returns

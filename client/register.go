@@ -90,7 +90,9 @@ func (c *Client) Register(ctx context.Context, path string, data []byte, opts ..
 	if ctx.Err() != nil {
 		return nil, gaveUp(ctx, name, path)
 	}
-	c.warnOfIgnoredNamespace(ctx)
+	if err := c.checkEnvironment(ctx, wire.Create, name, path); err != nil {
+		return nil, err
+	}
 	if err := c.startRegistration(r); err != nil {
 		return nil, err
 	}

@@ -77,7 +77,7 @@ func TestInteropExamples(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The first port is reserved for this test but closed.
-	setup := teamSetup + "export COXSWAIN_HTTP_SERVERS=127.0.0.1:7284,127.0.0.1:7184 COXSWAIN_NAMESPACE=pay COX_TOKEN_FILE=$PWD/token\n"
+	setup := teamSetup + "export COXSWAIN_HTTP_SERVERS=127.0.0.1:7284,127.0.0.1:7184 COX_NAMESPACE=pay COX_TOKEN_FILE=$PWD/token\n"
 	for file, start := range map[string]string{
 		"python/%s.py": fmt.Sprintf("%q", clients.Python(t)),
 		"node/%s.mjs":  fmt.Sprintf("env -C %q node --input-type=module", clients.NodeProject(t)),

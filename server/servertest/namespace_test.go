@@ -583,3 +583,30 @@ func TestDialChecksNamespaceVariable(t *testing.T) {
 		}
 	})
 }
+
+func TestNamespaceAliasRejectsRequestsUntilNamespaceIsChosen(t *testing.T) {
+	t.Setenv("COXSWAIN_NAMESPACE", "pay")
+	synctest.Test(t, func(t *testing.T) { // not bubble.Test, because Setenv forbids parallel tests
+		ctx := t.Context()
+		cluster, _, _ := withNamespaces(t, 1)
+		for _, choose := range []func(*client.Client) (*client.Client, error){
+			func(c *client.Client) (*client.Client, error) { return c.Namespace(ctx, "pay") },
+			func(c *client.Client) (*client.Client, error) { return c.Chroot("/namespaces/pay") },
+			nil,
+		} {
+			config := client.Config{Servers: cluster.Addrs(), DialContext: cluster.DialContext}
+			as("pay")(&config)
+			c, err := client.Dial(ctx, config)
+			wantError(t, err, nil)
+			wantError(t, c.Ping(ctx), nil)
+			wantError(t, errorOf(c.Get(ctx, "/")), client.ErrBadArguments, "set COX_NAMESPACE=pay")
+			wantError(t, errorOf(c.Register(ctx, "/a", nil)), client.ErrBadArguments, "set COX_NAMESPACE=pay")
+			if choose != nil {
+				view, err := choose(c)
+				wantError(t, err, nil)
+				wantError(t, errorOf(view.Get(ctx, "/")), nil)
+			}
+			wantError(t, c.Close(ctx), nil)
+		}
+	})
+}

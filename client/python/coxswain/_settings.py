@@ -25,8 +25,8 @@ server_tests: set[str] = set()  # running tests that use the coxswain_server fix
 class Options(TypedDict, total=False):
     """The keyword arguments of a client.
 
-    From namespace to key, an omitted one comes from its COXSWAIN_ variable, such as COXSWAIN_USER,
-    or else from that of cox, such as COX_USER. Secrets are read only from files.
+    From namespace to key, an omitted one comes from its environment variable, such as COX_USER.
+    Secrets are read only from files.
     """
 
     namespace: str

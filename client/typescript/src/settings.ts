@@ -8,8 +8,8 @@ const nativePort = "7181";
 const httpPort = "7184";
 
 /**
- * From `namespace` to `key`, an omitted option comes from its COXSWAIN_ variable, such as
- * COXSWAIN_USER, or else from that of cox, such as COX_USER. Secrets are read only from files.
+ * From `namespace` to `key`, an omitted option comes from its environment variable, such as
+ * COX_USER. Secrets are read only from files.
  */
 export interface Options {
   /**

@@ -22,23 +22,28 @@ const (
 
 var namespaceInAddress = regexp.MustCompile(`[^/]/namespaces/([^/,\s]+)`)
 
-// IgnoredNamespace returns a warning if any of the environment variables selects a namespace that
+// CheckRoot fails if root is outside selected, the namespace in [Namespace], if any.
+func CheckRoot(root, selected string) error {
+	if selected == "" || contains(selected, root) {
+		return nil
+	}
+	return fmt.Errorf("only Python and TypeScript use %s=%s; set %s=%[2]s to work in that namespace, or unset %[1]s",
+		Namespace, nodepath.Printable(selected), CoxNamespace)
+}
+
+func contains(namespace, path string) bool {
+	return strings.HasPrefix(path+"/", access.NamespacePath(namespace)+"/")
+}
+
+// IgnoredNamespace returns a warning if a server list in the environment selects a namespace that
 // does not contain root, and otherwise "". remedy tells the user how to select a namespace in the
 // program. If the program names its own servers (ownServers), that is the only advice given.
-func IgnoredNamespace(root string, ownServers bool, remedy string, variables ...string) string {
+func IgnoredNamespace(root string, ownServers bool, remedy string) string {
 	var ignored []string
 	selected := ""
-	for _, variable := range variables {
-		value := os.Getenv(variable)
-		name := value
-		if variable == Servers || variable == HTTPServers {
-			name = ""
-			if match := namespaceInAddress.FindStringSubmatch(value); match != nil {
-				name = match[1]
-			}
-		}
-		if name != "" && !strings.HasPrefix(root+"/", access.NamespacePath(name)+"/") {
-			selected = nodepath.Printable(name)
+	for _, variable := range []string{Servers, HTTPServers} {
+		if match := namespaceInAddress.FindStringSubmatch(os.Getenv(variable)); match != nil && !contains(match[1], root) {
+			selected = nodepath.Printable(match[1])
 			ignored = append(ignored, fmt.Sprintf("namespace %s in %s", selected, variable))
 		}
 	}
@@ -59,7 +64,7 @@ var clientWarning sync.Once
 // once per process.
 func WarnOnce(root string, ownServers bool, warn func(string)) {
 	const remedy = "call Client.Namespace before the first request or also set " + CoxNamespace
-	if warning := IgnoredNamespace(root, ownServers, remedy, Namespace, Servers, HTTPServers); warning != "" {
+	if warning := IgnoredNamespace(root, ownServers, remedy); warning != "" {
 		clientWarning.Do(func() { warn(warning) })
 	}
 }
@@ -67,7 +72,7 @@ func WarnOnce(root string, ownServers bool, warn func(string)) {
 type withoutNamespaceKey struct{}
 
 // WithoutNamespace returns a context with which client.Dial neither applies [CoxNamespace] nor
-// warns about the other variables. It is for callers that serve every namespace, select one
+// checks the other variables. It is for callers that serve every namespace, select one
 // themselves, or dial a cluster that the environment does not describe.
 func WithoutNamespace(ctx context.Context) context.Context {
 	return context.WithValue(ctx, withoutNamespaceKey{}, true)

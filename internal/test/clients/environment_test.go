@@ -46,30 +46,43 @@ func TestEnvironmentMatchesTheManual(t *testing.T) {
 
 	manual, err := os.ReadFile("../../../docs/connecting.md")
 	check(t, err)
-	_, table, found := strings.Cut(string(manual), "| Variable | Sets | "+strings.Join(columns, " | ")+" |\n")
+	_, table, found := strings.Cut(string(manual), "| Variable | Sets | Read by |\n")
 	if !found {
-		t.Fatal("the manual has no table with these columns:", columns)
+		t.Fatal("the manual has no table of variables")
 	}
 	table, _, _ = strings.Cut(table, "\n\n")
-	certificate := certificates.NewAuthority(t, "ca").IssueClient(t, dir, "app")
+	readers := map[string]string{}
 	for _, row := range strings.Split(table, "\n")[1:] {
 		cells := strings.Split(strings.Trim(row, "| "), " | ")
 		variable := strings.Trim(cells[0], "`")
+		readers[variable] = cells[2]
+		if name, ok := strings.CutPrefix(variable, "COX_"); ok && cells[2] == "all" {
+			readers["COXSWAIN_"+name] = "all"
+		}
+	}
+	certificate := certificates.NewAuthority(t, "ca").IssueClient(t, dir, "app")
+	for variable, readBy := range readers {
 		variables := []string{variable + "=" + cluster.Addrs()[0] + "/namespaces/missing"}
 		if strings.HasSuffix(variable, "_KEY") { // which has no effect alone
 			variables = append(variables, strings.TrimSuffix(variable, "KEY")+"CERT="+certificate.Cert)
 		}
 		for i, program := range programs {
-			got := "no"
+			got, want := "ignores", "ignores"
 			out, err := run(program, variables...)
 			switch {
 			case err != nil && (len(variables) == 1 || strings.Contains(out, "/namespaces/missing")):
-				got = "yes"
+				got = "reads"
 			case warnsOnce(out, variable) && strings.Contains(out, "also set COXSWAIN_SERVERS=HOST:PORT/namespaces/"):
-				got = "warns"
+				got = "warns of"
 			}
-			if want := cells[2+i]; got != want {
-				t.Errorf("%s in %s: got %q, but the manual says %q\n%s", variable, columns[i], got, want, out)
+			switch {
+			case readBy == "all" || strings.Contains(readBy, columns[i]):
+				want = "reads"
+			case variable == "COXSWAIN_HTTP_SERVERS":
+				want = "warns of"
+			}
+			if got != want {
+				t.Errorf("%s %s %s, but the manual says that it %s it\n%s", columns[i], got, variable, want, out)
 			}
 		}
 	}

@@ -72,15 +72,19 @@ func (s *shell) configure(c *cli.Context) error {
 	if err := s.configureNamespace(c); err != nil {
 		return err
 	}
-	s.namespaceWarning = s.ignoredNamespace(c)
-	if s.TLS, err = client.LoadTLS(c.String("ca"), c.String("cert"), c.String("key")); err != nil {
+	s.noteOtherNamespaces(c)
+	given := clientenv.Credentials{
+		CA: c.String("ca"), Cert: c.String("cert"), Key: c.String("key"),
+		User: c.String("user"), PasswordFile: c.String("password-file"), TokenFile: c.String("token-file"),
+	}.WithAliases()
+	if s.TLS, err = client.LoadTLS(given.CA, given.Cert, given.Key); err != nil {
 		return &parse.UsageError{Text: "--ca, --cert and --key: " + err.Error()}
 	}
 	if s.TLS != nil {
-		s.CAFile = c.String("ca")
-		s.tlsVariables = []string{"COX_CA=" + c.String("ca"), "COX_CERT=" + c.String("cert"), "COX_KEY=" + c.String("key")}
+		s.CAFile = given.CA
+		s.tlsVariables = []string{"COX_CA=" + given.CA, "COX_CERT=" + given.Cert, "COX_KEY=" + given.Key}
 	}
-	if s.Login, err = endpoint.NewLogin("--", c.String("user"), c.String("password-file"), c.String("token-file")); err != nil {
+	if s.Login, err = endpoint.NewLogin("--", given.User, given.PasswordFile, given.TokenFile); err != nil {
 		return err
 	}
 	s.Login.Insecure = c.Bool("insecure-login")
@@ -113,15 +117,16 @@ func (s *shell) configureNamespace(c *cli.Context) error {
 	}
 }
 
-// ignoredNamespace returns a warning if an environment variable that cox ignores would make other
-// coxswain clients use a different namespace than cox does. Otherwise it returns "".
-func (s *shell) ignoredNamespace(c *cli.Context) string {
+// noteOtherNamespaces records the environment variables that could make other coxswain clients use
+// a different namespace than cox does.
+func (s *shell) noteOtherNamespaces(c *cli.Context) {
+	s.namespaceAlias, s.namespaceWarning = "", ""
 	ownServers := c.String("servers") != os.Getenv(clientenv.Servers)
 	if c.IsSet("namespace") || ownServers && s.Root != "" && s.Namespace == "" {
-		return "" // the command line overrides the environment
+		return // the command line overrides the environment
 	}
-	return clientenv.IgnoredNamespace(s.Root, ownServers, "pass --namespace or also set "+namespaceVariable,
-		clientenv.Namespace, clientenv.Servers, clientenv.HTTPServers)
+	s.namespaceAlias = os.Getenv(clientenv.Namespace)
+	s.namespaceWarning = clientenv.IgnoredNamespace(s.Root, ownServers, "pass --namespace or also set "+namespaceVariable)
 }
 
 // reconfigure applies the global options of a partly typed command line during tab completion.

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
 )
@@ -26,8 +27,12 @@ func (c *Call) NamespaceHint(err error) string {
 	return namespace.Hint(ctx, cl, e.Path, "--namespace ")
 }
 
-// enter is [endpoint.Endpoint.View]. On first use, it warns of ignored namespace variables.
+// enter is [endpoint.Endpoint.View]. It fails outside the namespace in COXSWAIN_NAMESPACE, and on
+// first use warns of other namespace variables that cox ignores.
 func (s *shell) enter(ctx context.Context, c *client.Client) (*client.Client, error) {
+	if err := clientenv.CheckRoot(s.Root, s.namespaceAlias); err != nil {
+		return nil, &parse.UsageError{Text: err.Error()}
+	}
 	if s.namespaceWarning != "" {
 		s.out.Note("%s", s.namespaceWarning)
 		s.namespaceWarning = ""

@@ -13,6 +13,8 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/endpoint"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
+	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
 	"github.com/peterh/liner"
 )
 
@@ -22,6 +24,10 @@ import (
 // TLS files, login and namespace.
 func (s *shell) variables() []string {
 	variables := slices.Concat(s.tlsVariables, s.Login.Variables)
+	variables = append(variables, clientenv.AliasesFor(variables)...)
+	if name := namespace.At(s.Root); name != "" {
+		variables = append(variables, clientenv.AliasesFor([]string{namespaceVariable + "=" + string(name)})...)
+	}
 	if name := cmp.Or(string(s.Namespace), os.Getenv(namespaceVariable)); name != "" {
 		if s.Root != access.NamespacePath(name) {
 			// Clear the namespace, which would conflict with the chroot in COXSWAIN_SERVERS.

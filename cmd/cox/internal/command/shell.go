@@ -73,6 +73,8 @@ type shell struct {
 
 	// namespaceWarning reports ignored namespace variables. It is printed on first connecting.
 	namespaceWarning string
+	// namespaceAlias is COXSWAIN_NAMESPACE, unless the command line overrides it.
+	namespaceAlias string
 }
 
 // execute runs one command. words contains its name and arguments.
