@@ -61,8 +61,8 @@
 # non-loopback address uses HTTPS if --tls-cert is set
 #admin-addr: 127.0.0.1:7183
 
-# serve the HTTP API on HOST:PORT, such as 127.0.0.1:7184; uses HTTPS if
-# --tls-cert is set; off by default
+# serve the HTTP API on HOST:PORT, or off; uses HTTPS if --tls-cert is set; by
+# default 127.0.0.1:7184 if no other address is set, and otherwise off
 #http-addr: ""
 
 # NETWORKS that service health checks may connect to, such as

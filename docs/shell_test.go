@@ -19,6 +19,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/test/support/ports"
 )
 
+// bareServe matches a server that is started without flags.
+var bareServe = regexp.MustCompile(`coxswain serve (2>|&)`)
+
 // pageTimeout is far more than any page takes, also on a busy machine.
 const pageTimeout = 3 * time.Minute
 
@@ -129,7 +132,9 @@ func runSteps(t *testing.T, steps []step) {
 		script += implicitServer
 	}
 	for _, s := range steps {
-		command := strings.ReplaceAll(addresses.own(s.command), "/path/to/coxswain", fmt.Sprintf("%q", checkout))
+		// runScript gives a server addresses of its own, which turns off the default HTTP port.
+		command := bareServe.ReplaceAllString(s.command, "coxswain serve --http-addr 127.0.0.1:7184 $1")
+		command = strings.ReplaceAll(addresses.own(command), "/path/to/coxswain", fmt.Sprintf("%q", checkout))
 		if s.console { // may fail: what it prints is judged
 			command = "set +e\n" + command
 		} else {

@@ -238,6 +238,9 @@ func portsOf(ctx context.Context, o *options, checked server.Config) (findings [
 	}
 	addrs := o.listenAddrs()
 	addrs["client-addr"], addrs["raft-addr"] = checked.ClientAddr, checked.RaftAddr // with defaults applied
+	if o.httpOptional {
+		addrs["http-addr"] = "" // the server starts even if the port is taken
+	}
 	if o.ZooKeeper.TakeOver {
 		// Skip these ports, because ZooKeeper holds them until the take-over.
 		addrs["zookeeper-addr"], addrs["zookeeper-secure-addr"] = "", ""

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -136,7 +137,12 @@ func openGateways(o *options, log zerolog.Logger) (g gateways, err error) {
 	g.log = log
 	g.prober = healthcheck.NewProber(o.checkNetworks, o.listenPorts())
 	if address := o.httpAddr; address != "" {
-		if g.http, err = listenHTTP(o, address); err != nil {
+		g.http, err = listenHTTP(o, address)
+		if err != nil && o.httpOptional {
+			log.Warn().Err(err).Msg("no HTTP port: Python and TypeScript clients cannot reach this server")
+			err = nil
+		}
+		if err != nil {
 			return g, err
 		}
 	}
@@ -164,13 +170,26 @@ func httpConnections(o *options) int {
 // listenSettings names the settings that open a port.
 var listenSettings = []string{"client-addr", "zookeeper-addr", "zookeeper-secure-addr", "raft-addr", "admin-addr", "http-addr", "dns-addr", "etcd-addr"}
 
+// httpAddrDefault is where the Python and TypeScript clients look for a local server.
+const httpAddrDefault = "127.0.0.1:7184"
+
+// hasOwnAddress reports whether a setting gives the server an address. Such a server may share its
+// machine with others, one of which may need the default HTTP port. Call it before applying defaults.
+func (o *options) hasOwnAddress() bool {
+	return slices.ContainsFunc(append([]string{"advertise-raft-addr", "members"}, listenSettings...), func(name string) bool {
+		_, set := o.texts[name]
+		return set
+	})
+}
+
 // listenAddrs returns the listen addresses by setting name. A disabled port's address is empty.
 func (o *options) listenAddrs() map[string]string {
 	addrs := map[string]string{}
 	for _, name := range listenSettings {
 		addrs[name] = o.texts[name]
 	}
-	addrs["admin-addr"] = o.adminAddr // use the parsed address, because the text may be "off"
+	// Use the parsed addresses, because the text may be "off".
+	addrs["admin-addr"], addrs["http-addr"] = o.adminAddr, o.httpAddr
 	return addrs
 }
 

@@ -151,3 +151,36 @@ func TestProfilesAreServedOnlyOnTheSocket(t *testing.T) {
 	expect("unix", p.socket, http.StatusOK)
 	expect("tcp", p.port, http.StatusNotFound)
 }
+
+func TestHTTPPortOpensByDefaultOnlyWithoutOwnAddress(t *testing.T) {
+	for setting, want := range map[string]string{
+		"log-level=info":             httpAddrDefault,
+		"http-addr=127.0.0.1:8080":   "127.0.0.1:8080",
+		"http-addr=off":              "",
+		"client-addr=127.0.0.1:7181": "",
+		"admin-addr=off":             "",
+		"etcd-addr=127.0.0.1:2379":   "",
+		"members=1=127.0.0.1:7182":   "",
+	} {
+		name, text, _ := strings.Cut(setting, "=")
+		o, err := loadOptions(map[string]string{name: text})
+		if err != nil || o.httpAddr != want || o.listenAddrs()["http-addr"] != want || o.httpOptional != (want == httpAddrDefault) {
+			t.Errorf("%s: got %q, %v; want %q", setting, o.httpAddr, err, want)
+		}
+	}
+}
+
+func TestTakenHTTPPortIsFatalOnlyIfRequested(t *testing.T) {
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	for _, optional := range []bool{true, false} {
+		var log strings.Builder
+		g, err := openGateways(&options{httpAddr: taken.Addr().String(), httpOptional: optional}, zerolog.New(&log))
+		if g.http != nil || (err == nil) != optional || strings.Contains(log.String(), "no HTTP port") != optional {
+			t.Errorf("optional %v: got %v and the log %q", optional, err, &log)
+		}
+	}
+}

@@ -24,6 +24,7 @@ type options struct {
 	storePassword string
 	adminAddr     string
 	httpAddr      string
+	httpOptional  bool // httpAddr is the default, which the server can do without
 	checkNetworks healthcheck.Networks
 	dns           nameserver.Config
 	logLevel      zerolog.Level
@@ -64,8 +65,8 @@ func (o *options) settings() []setting {
 			"`HOST:PORT` that peers dial, if different from --raft-addr; required with 0.0.0.0 or NAT"),
 		fixed("admin-addr", &o.adminAddr, addrOrOff, "127.0.0.1:7183",
 			"serve the console, health checks, status and metrics on `HOST:PORT`, or off; a non-loopback address uses HTTPS if --tls-cert is set"),
-		fixed("http-addr", &o.httpAddr, verbatim, "",
-			"serve the HTTP API on `HOST:PORT`, such as 127.0.0.1:7184; uses HTTPS if --tls-cert is set; off by default"),
+		fixed("http-addr", &o.httpAddr, addrOrOff, "",
+			"serve the HTTP API on `HOST:PORT`, or off; uses HTTPS if --tls-cert is set; by default "+httpAddrDefault+" if no other address is set, and otherwise off"),
 		fixed("check-networks", &o.checkNetworks, healthcheck.ParseNetworks, "",
 			"`NETWORKS` that service health checks may connect to, such as 10.0.0.0/8,10.1.0.7:7181; none by default"),
 		fixed("dns-addr", &o.dns.Addr, verbatim, "",
@@ -243,6 +244,7 @@ func loadOptions(given map[string]string) (*options, error) {
 	if err != nil {
 		return o, err
 	}
+	o.httpOptional = !o.hasOwnAddress()
 	for _, s := range o.settings() {
 		if _, ok := o.texts[s.name]; !ok {
 			o.texts[s.name] = s.defaultText
@@ -250,6 +252,9 @@ func loadOptions(given map[string]string) (*options, error) {
 		if err := s.set(o.texts[s.name]); err != nil {
 			return o, fmt.Errorf("--%s: %w", s.name, err)
 		}
+	}
+	if o.httpOptional {
+		o.httpAddr = httpAddrDefault
 	}
 	o.setStorePasswords(passwords)
 	o.addressImport()
