@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -28,7 +29,8 @@ const cacheNodesMax = 1 << 20
 //   - No change is missed. The cache's persistent watch survives reconnects and session renewal
 //     ([client.Config].Renew). If the watch reports a gap, because history was
 //     compacted or events were consumed too slowly, the cache reloads the subtree and reports the
-//     differences. It serves the previous view in the meantime.
+//     differences. It serves the previous view in the meantime. If the service rejects its reads or
+//     its watch, it retries at least every ten seconds, and [Cache.Err] reports the rejection.
 //   - Once [Cache.Wait] returns for the zxid of a write by any process, the view includes that
 //     write.
 //
@@ -57,9 +59,10 @@ type Cache struct {
 	view    latest[View]        // wakes its readers only if the nodes have changed
 	reached latest[client.Zxid] // the zxid of the view; set after the view
 
-	mu      sync.Mutex
-	streams map[*Changes]struct{}
-	err     error
+	mu        sync.Mutex
+	streams   map[*Changes]struct{}
+	err       error // why the cache has stopped
+	rejection error // why the running cache cannot advance its view
 }
 
 // A CacheOption configures a [Cache].
@@ -70,7 +73,8 @@ type CacheOption func(*Cache)
 func WithMaxNodes(n int) CacheOption { return func(c *Cache) { c.maxNodes = n } }
 
 // SkipUnreadable makes the cache omit the nodes that the client may not read, as
-// [client.Client.List] does. By default, such a node stops the cache with [client.ErrNoAuth].
+// [client.Client.List] does. By default, the cache keeps its last view while such a node exists,
+// and [Cache.Err] returns [client.ErrNoAuth].
 func SkipUnreadable() CacheOption { return RequireReadable(0) }
 
 // RequireReadable is like [SkipUnreadable], but only for nodes more than depth levels below the
@@ -92,30 +96,35 @@ func NewCache(ctx context.Context, c *client.Client, path string, options ...Cac
 	for _, o := range options {
 		o(cache)
 	}
-	watchOptions := []client.WatchOption{client.Recursive(), client.WithNode()}
-	if cache.readableDepth <= 0 {
-		watchOptions = append(watchOptions, client.SkipUnreadable())
-	}
-	watch, err := c.AddWatch(ctx, path, watchOptions...)
+	watch, err := cache.addWatch(ctx)
 	if err != nil {
 		return nil, failed("cache", path, err)
 	}
 	f := &follower{cache: cache, watch: watch, tree: newNodeTree()}
 	if err := f.listUntilComplete(ctx); err != nil {
-		watch.Close()
+		f.watch.Close()
 		return nil, failed("cache", path, err)
 	}
 	ctx, cache.end = context.WithCancel(detach(ctx))
 	cache.running.Go(func() {
 		err := f.run(ctx)
-		watch.Close()
+		f.watch.Close()
 		cache.ended(err)
 	})
 	return cache, nil
 }
 
-// View returns the latest view and a channel that is closed when the nodes change or the cache
-// stops. Rapid changes may be coalesced. View does not block.
+func (c *Cache) addWatch(ctx context.Context) (*client.PersistentWatch, error) {
+	options := []client.WatchOption{client.Recursive(), client.WithNode()}
+	if c.readableDepth <= 0 {
+		options = append(options, client.SkipUnreadable())
+	}
+	return c.client.AddWatch(ctx, c.path, options...)
+}
+
+// View returns the latest view and a channel that is closed when the nodes change, a rejection
+// begins or ends (see [Cache.Err]), or the cache stops. Rapid changes may be coalesced. View does
+// not block.
 func (c *Cache) View() (View, <-chan struct{}) { return c.view.get() }
 
 // Wait blocks until the view includes all transactions through z, which may come from
@@ -124,10 +133,10 @@ func (c *Cache) View() (View, <-chan struct{}) { return c.view.get() }
 // not reached z.
 func (c *Cache) Wait(ctx context.Context, z client.Zxid) error {
 	for asked := false; ; {
-		// Read the error before the zxid. In the opposite order, the cache could reach z and stop
-		// between the two reads, and Wait would fail although z was reached.
-		err := c.Err()
+		c.mu.Lock()
+		err := cmp.Or(c.err, c.rejection)
 		reached, moved := c.reached.get()
+		c.mu.Unlock()
 		if reached >= z {
 			return nil
 		}
@@ -168,14 +177,28 @@ func (c *Cache) Changes() *Changes {
 	return s
 }
 
-// Err returns nil while the cache is running. Afterward it returns an error wrapping
-// [client.ErrClosed] (the cache or client was closed), [client.ErrHandedOver],
-// [client.ErrSessionExpired], [client.ErrNoAuth] or [client.ErrTooMany]. The last two are also logged
-// to [slog.Default]. The last view remains available.
+// Err returns nil while the cache follows its subtree or waits for a server. While it retries a
+// rejected request, Err returns that rejection, such as [client.ErrNoAuth] for an unreadable node.
+// Once [Cache.Done] is closed, it returns an error wrapping [client.ErrClosed] (the cache or client
+// was closed), [client.ErrHandedOver], [client.ErrSessionExpired] or [client.ErrTooMany] (see
+// [WithMaxNodes]). That last error and lasting rejections are also logged to [slog.Default]. The
+// last view remains available.
 func (c *Cache) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.err
+	return cmp.Or(c.err, c.rejection)
+}
+
+// reject records err as the reason that the view does not advance, until the next view.
+func (c *Cache) reject(err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	begins := c.rejection == nil
+	c.rejection = failed("cache", c.path, err)
+	if begins { // wake the readers
+		c.view.set(c.view.now())
+		c.reached.set(c.reached.now())
+	}
 }
 
 // Done returns a channel that is closed when the cache stops.
@@ -204,7 +227,9 @@ func (c *Cache) Close() {
 func (c *Cache) publish(view View, differs bool, changes []pendingChange, lost bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !differs {
+	recovered := c.rejection != nil
+	c.rejection = nil
+	if !differs && !recovered {
 		if view.zxid != c.reached.now() {
 			c.view.amend(view)
 			c.reached.set(view.zxid)
@@ -223,7 +248,7 @@ func (c *Cache) ended(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.err = failed("cache", c.path, err)
-	if errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrTooMany) {
+	if errors.Is(err, client.ErrTooMany) {
 		// The client keeps working, so a program that calls only View would not notice.
 		slog.Error("coxswain: cache stopped, and keeps its last view", "path", c.path, "error", err)
 	}

@@ -26,6 +26,7 @@ type follower struct {
 	cache *Cache
 	watch *client.PersistentWatch
 
+	loaded  bool // the first listing has succeeded
 	tree    *nodeTree
 	newest  client.Zxid // latest transaction applied to tree, possibly only in part
 	listed  client.Zxid // zxid of the latest listing; events through it are skipped
@@ -43,9 +44,10 @@ var errEventsMissing = errors.New("events are missing")
 
 // run keeps the tree up to date until ctx is done or the watch stops, and returns the reason.
 func (f *follower) run(ctx context.Context) error {
+	f.loaded = true
 	for {
 		err := f.follow(ctx)
-		if errors.Is(err, errEventsMissing) {
+		if errors.Is(err, errEventsMissing) || isRejection(err) {
 			err = f.listUntilComplete(ctx)
 		}
 		switch {

@@ -24,14 +24,20 @@ const (
 
 // listUntilComplete lists the tree, publishes it, and applies the events received in the meantime.
 // It starts over if the watch overflowed, the service compacted its history, or the session was
-// renewed. Retries back off, because the tree may be changing faster than it can be listed.
+// renewed, and after the first load also if the service rejects a request. Retries back off, because
+// the tree may be changing faster than it can be listed.
 func (f *follower) listUntilComplete(ctx context.Context) error {
 	var failures retrylog.Streak
 	for pause := relistPause; ; pause = min(2*pause, relistPauseMax) {
-		err := f.list(ctx)
+		err := f.restoreWatch(ctx)
+		if err == nil {
+			err = f.list(ctx)
+		}
 		switch {
 		case errors.Is(err, errEventsMissing), errors.Is(err, client.ErrCompacted):
-		case errors.Is(err, client.ErrSessionExpired) && f.watch.Err() == nil && ctx.Err() == nil:
+		case readAgain(ctx, f.cache.client, err):
+		case isRejection(err) && f.loaded:
+			f.cache.reject(err)
 		default:
 			return err
 		}
@@ -42,22 +48,39 @@ func (f *follower) listUntilComplete(ctx context.Context) error {
 	}
 }
 
+// restoreWatch replaces a watch that a server has rejected on reconnect.
+func (f *follower) restoreWatch(ctx context.Context) error {
+	if !isRejection(f.watch.Err()) {
+		return nil
+	}
+	watch, err := f.cache.addWatch(ctx)
+	if err == nil {
+		f.watch.Close()
+		f.watch, f.missing = watch, max(f.missing, watch.Zxid())
+	}
+	return err
+}
+
 // skipEvents discards events for the duration of pause so that the watch does not overflow. The
 // next listing reflects the discarded changes.
 func (f *follower) skipEvents(ctx context.Context, pause time.Duration) error {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
-	for {
+	for events := f.watch.C(); ; {
 		select {
 		case <-timer.C:
 			return nil
 		case <-ctx.Done():
 			return contextError(ctx)
-		case e, open := <-f.watch.C():
-			if !open {
+		case e, open := <-events:
+			switch {
+			case open:
+				f.missing = max(f.missing, e.Zxid)
+			case isRejection(f.watch.Err()):
+				events = nil
+			default:
 				return f.watch.Err()
 			}
-			f.missing = max(f.missing, e.Zxid)
 		}
 	}
 }

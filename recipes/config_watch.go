@@ -13,7 +13,6 @@ import (
 // use.
 type ConfigWatch[T any] struct {
 	config *Config[T]
-	events *client.PersistentWatch
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	follow sync.WaitGroup // waits for the goroutine
@@ -38,13 +37,13 @@ func (cf *Config[T]) Watch(ctx context.Context) (*ConfigWatch[T], error) {
 	if err != nil {
 		return nil, failed("watch", cf.path, err)
 	}
-	w := &ConfigWatch[T]{config: cf, events: events, done: make(chan struct{})}
+	w := &ConfigWatch[T]{config: cf, done: make(chan struct{})}
 	if err := w.look(ctx, linearizable); err != nil {
 		events.Close()
 		return nil, failed("watch", cf.path, err)
 	}
 	w.ctx, w.cancel = context.WithCancel(detach(ctx))
-	w.follow.Go(w.run)
+	w.follow.Go(func() { w.run(nodeWatch{cf.c, cf.path, events}) })
 	return w, nil
 }
 
@@ -65,7 +64,7 @@ func (w *ConfigWatch[T]) Value() (Versioned[T], <-chan struct{}) {
 //
 //   - [ErrInvalid] if another program wrote an invalid value;
 //   - [ErrNoVersion] if the value is unset or was deleted;
-//   - the error from a rejected read, which is being retried;
+//   - the error from a rejected read or watch, which is being retried;
 //   - once the watch has stopped, [ErrReleased] after [ConfigWatch.Close], [client.ErrClosed] if
 //     the client was closed, or [client.ErrSessionExpired].
 //
@@ -78,23 +77,14 @@ func (w *ConfigWatch[T]) Done() <-chan struct{} { return w.done }
 // Close stops the watch and waits for its goroutine to exit.
 func (w *ConfigWatch[T]) Close() {
 	w.cancel()
-	w.events.Close()
 	w.follow.Wait()
 }
 
 // run publishes each new value until the watch ends.
-func (w *ConfigWatch[T]) run() {
-	readAfterEvents(w.ctx, w.config.path, w.events, func(newest client.Event) error {
-		err := w.look(w.ctx, client.AtLeast(max(newest.Zxid, w.seen)))
-		if err != nil && w.ctx.Err() == nil && w.events.Err() == nil && !errors.Is(err, client.ErrSessionExpired) {
-			w.show(Versioned[T]{}, failed("watch", w.config.path, err))
-		}
-		return err
-	})
-	err := w.events.Err()
-	if w.ctx.Err() != nil {
-		err = ErrReleased
-	}
+func (w *ConfigWatch[T]) run(node nodeWatch) {
+	err := node.readAfterEvents(w.ctx,
+		func(newest client.Event) error { return w.look(w.ctx, client.AtLeast(max(newest.Zxid, w.seen))) },
+		func(err error) { w.show(Versioned[T]{}, failed("watch", node.path, err)) })
 	w.cancel()
 	last := w.latest.now()
 	last.err = failed("watch", w.config.path, err)

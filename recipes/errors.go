@@ -89,6 +89,12 @@ func isConflict(err error) bool {
 	return errors.Is(err, client.ErrMismatch) || errors.Is(err, client.ErrNodeExists) || errors.Is(err, client.ErrNoNode)
 }
 
+// isRejection reports whether the service rejected a request, and the session continues.
+func isRejection(err error) bool {
+	_, rejected := errors.AsType[*client.Error](err)
+	return rejected && !errors.Is(err, client.ErrSessionExpired)
+}
+
 // readAgain reports whether a failed read should be retried because the session is being renewed
 // (Config.Renew) or a listing outlasted the servers' history. It returns false once ctx is done,
 // even if ctx's cause is one of those errors.

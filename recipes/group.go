@@ -155,8 +155,8 @@ type Members struct {
 }
 
 // Members returns the members, sorted by name, and a channel that is closed when they may have
-// changed or the watch stops (see [Members.Err]). It does not block. Rapid changes may be
-// coalesced; compare Joined to detect a member that rejoined.
+// changed or [Members.Err] changes. It does not block. Rapid changes may be coalesced; compare
+// Joined to detect a member that rejoined.
 func (m *Members) Members() ([]Member, <-chan struct{}) {
 	view, changed := m.cache.View()
 	var members []Member
@@ -166,8 +166,12 @@ func (m *Members) Members() ([]Member, <-chan struct{}) {
 	return members, changed
 }
 
-// Err returns the reason the watch stopped, or nil. See [Cache.Err].
+// Err returns the rejection that the watch is retrying, the reason it stopped, or nil. See
+// [Cache.Err].
 func (m *Members) Err() error { return m.cache.Err() }
+
+// Done returns a channel that is closed when the watch stops.
+func (m *Members) Done() <-chan struct{} { return m.cache.Done() }
 
 // Close stops the watch and waits for its goroutine to exit.
 func (m *Members) Close() { m.cache.Close() }

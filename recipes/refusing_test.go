@@ -3,11 +3,14 @@ package recipes_test
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
 	"sync"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -19,6 +22,7 @@ type refusing struct {
 	ready  []byte // of a frame that was read, what the client has not taken
 
 	mu     sync.Mutex
+	kind   wire.Kind         // of the reads
 	refuse int               // how many reads are still to be refused
 	gets   map[wire.Xid]bool // reads that are to be refused
 }
@@ -33,7 +37,7 @@ func (r *refusing) Write(p []byte) (int, error) {
 			break
 		}
 		var request wire.Request
-		if wire.DecodeRequest(body, &request) == nil && request.Kind == wire.Get {
+		if wire.DecodeRequest(body, &request) == nil && request.Kind == r.kind {
 			r.gets[request.Xid] = true
 			r.refuse--
 		}
@@ -66,7 +70,7 @@ func TestValueWatchSurvivesRefusedReads(t *testing.T) {
 		path := tree(t)
 		var conn *refusing
 		c := dial(t, wrapConns(func(nc net.Conn) net.Conn {
-			conn = &refusing{Conn: nc, frames: wire.NewFrameReader(nc, wire.ReplyFrameMax), gets: map[wire.Xid]bool{}}
+			conn = &refusing{Conn: nc, kind: wire.Get, frames: wire.NewFrameReader(nc, wire.ReplyFrameMax), gets: map[wire.Xid]bool{}}
 			return conn
 		}))
 		w, err := recipes.NewValue[int](c, path).Watch(within(t))
@@ -80,6 +84,45 @@ func TestValueWatchSurvivesRefusedReads(t *testing.T) {
 		shows(t, w, func(s recipes.ValueState[int]) bool { return s.Value == 7 })
 		if conn.refuse > 0 {
 			t.Error("no read was refused")
+		}
+	})
+}
+
+func TestFollowersRestoreRejectedWatches(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		var conn *refusing
+		c, ctx := dial(t, wrapConns(func(nc net.Conn) net.Conn {
+			next := &refusing{Conn: nc, kind: wire.AddWatches, frames: wire.NewFrameReader(nc, wire.ReplyFrameMax), gets: map[wire.Xid]bool{}}
+			if conn != nil {
+				next.refuse = 10
+			}
+			conn = next
+			return conn
+		})), within(t)
+		cache, err := recipes.NewCache(ctx, c, "/config")
+		must(t, err)
+		defer cache.Close()
+		config, err := recipes.NewConfig[int](c, "c").Watch(ctx)
+		must(t, err)
+		defer config.Close()
+		value, err := recipes.NewValue[int](c, "/v").Watch(ctx)
+		must(t, err)
+		defer value.Close()
+
+		must(t, conn.Close())
+		testkit.Eventually(t, "the rejections", func() bool {
+			return errors.Is(cache.Err(), client.ErrTooMany) && errors.Is(config.Err(), client.ErrTooMany)
+		})
+		for n := 1; n <= 2; n++ { // a change that the followers missed, and one for their new watches
+			must(t, errorOf(recipes.NewConfig[int](c, "c").Set(ctx, n)))
+			must(t, errorOf(recipes.NewValue[int](c, "/v").Set(ctx, n)))
+			shows(t, value, func(s recipes.ValueState[int]) bool { return s.Value == n })
+			testkit.Eventually(t, "the change", func() bool {
+				now, _ := config.Value()
+				view, _ := cache.View()
+				node, _ := view.Get("/config/c")
+				return now.Value == n && node.Stat.Mzxid == now.Zxid && errors.Join(cache.Err(), config.Err()) == nil
+			})
 		}
 	})
 }

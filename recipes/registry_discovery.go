@@ -53,9 +53,9 @@ func (r *Registry) Watch(ctx context.Context, name string) (*Discovery, error) {
 }
 
 // Instances returns all instances, passing first and then by ID, and a channel that is closed when
-// they may have changed or d has stopped. The result is shared and must not be modified. While
-// disconnected or stopped, d keeps the last known list, since those instances may still be
-// reachable.
+// they may have changed or [Discovery.Err] changes. The result is shared and must not be modified.
+// While disconnected, rejected or stopped, d keeps the last known list, since those instances may
+// still be reachable.
 func (d *Discovery) Instances() ([]ServiceInstance, <-chan struct{}) {
 	live, changed := d.look()
 	return live.all, changed
@@ -77,7 +77,7 @@ func (d *Discovery) Choose(strategy Strategy) (ServiceInstance, error) {
 // Wait blocks until d includes all transactions through z. See [Cache.Wait].
 func (d *Discovery) Wait(ctx context.Context, z client.Zxid) error { return d.cache.Wait(ctx, z) }
 
-// Err returns the reason d stopped, or nil. See [Cache.Err].
+// Err returns the rejection that d is retrying, the reason d stopped, or nil. See [Cache.Err].
 func (d *Discovery) Err() error { return d.cache.Err() }
 
 // Done returns a channel that is closed when d stops.

@@ -64,7 +64,7 @@ func TestUnreadableIsNotAbsent(t *testing.T) {
 	})
 }
 
-func TestCacheStopsAtUnreadableNodeUnlessSkipping(t *testing.T) {
+func TestCacheWaitsForUnreadableNodeUnlessSkipping(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster, root := startWithRoot(t)
 		c, ctx := cluster.Client(t), within(t)
@@ -76,15 +76,18 @@ func TestCacheStopsAtUnreadableNodeUnlessSkipping(t *testing.T) {
 		defer skipping.Close()
 		_, stat, err := root.Create(ctx, "/secret", nil, client.WithACL(access.Creator()))
 		must(t, err)
-		testkit.Eventually(t, "the cache stops", func() bool { return errors.Is(strict.Err(), client.ErrNoAuth) })
+		testkit.Eventually(t, "the rejection", func() bool { return errors.Is(strict.Err(), client.ErrNoAuth) })
+		_, changed := strict.View()
+		wantError(t, "Wait", strict.Wait(ctx, stat.Czxid), client.ErrNoAuth)
 		must(t, skipping.Wait(ctx, stat.Czxid))
 		must(t, skipping.Err())
 
-		must(t, root.Delete(ctx, "/secret"))
-		replacement, err := recipes.NewCache(ctx, c, "/")
-		must(t, err)
-		replacement.Close()
-		wantError(t, "the stopped cache", strict.Err(), client.ErrNoAuth)
+		must(t, errorOf(root.Multi(ctx, client.CreateOp("/later", nil), client.DeleteOp("/secret"))))
+		done(t, "the recovery", changed)
+		view, _ := strict.View()
+		if _, ok := view.Get("/later"); !ok || strict.Err() != nil {
+			t.Errorf("the cache has not caught up: %v", strict.Err())
+		}
 	})
 }
 
@@ -136,5 +139,7 @@ func TestWatchersFailWhenANodeIsHidden(t *testing.T) {
 			t.Error(terms.Err())
 		}
 		testkit.Eventually(t, "the group watch fails", func() bool { return errors.Is(members.Err(), client.ErrNoAuth) })
+		must(t, errorOf(root.DeleteTree(ctx, "/e")))
+		testkit.Eventually(t, "the group watch recovers", func() bool { return members.Err() == nil })
 	})
 }

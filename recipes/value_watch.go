@@ -14,7 +14,6 @@ import (
 // coalesced.
 type ValueWatch[T any] struct {
 	value  *Value[T]
-	events *client.PersistentWatch
 	cancel context.CancelFunc
 	ended  chan struct{} // closed when the goroutine has returned
 	latest latest[valueStatus[T]]
@@ -40,13 +39,13 @@ func (v *Value[T]) Watch(ctx context.Context) (*ValueWatch[T], error) {
 	if err != nil {
 		return nil, failed("watch", v.node.path, err)
 	}
-	w := &ValueWatch[T]{value: v, events: events, ended: make(chan struct{})}
+	w := &ValueWatch[T]{value: v, ended: make(chan struct{})}
 	if err := w.read(ctx, linearizable); err != nil {
 		events.Close()
 		return nil, failed("watch", v.node.path, err)
 	}
 	ctx, w.cancel = context.WithCancel(detach(ctx))
-	go w.follow(ctx)
+	go w.follow(ctx, nodeWatch{v.node.c, v.node.path, events})
 	return w, nil
 }
 
@@ -64,19 +63,15 @@ func (w *ValueWatch[T]) Err() error { return w.latest.now().err }
 // Close stops the watch and waits for its goroutine to exit. It may be called repeatedly.
 func (w *ValueWatch[T]) Close() {
 	w.cancel()
-	w.events.Close()
 	<-w.ended
 }
 
 // follow publishes each new value until the watch ends. A local read suffices, because the server
 // that sent an event has already applied the change.
-func (w *ValueWatch[T]) follow(ctx context.Context) {
+func (w *ValueWatch[T]) follow(ctx context.Context, node nodeWatch) {
 	defer close(w.ended)
-	readAfterEvents(ctx, w.value.node.path, w.events, func(client.Event) error { return w.read(ctx, local) })
-	err := w.events.Err()
-	if ctx.Err() != nil {
-		err = ErrReleased
-	}
+	// Err must not report rejections, because it is how callers learn that the watch has stopped.
+	err := node.readAfterEvents(ctx, func(client.Event) error { return w.read(ctx, local) }, func(error) {})
 	last := w.latest.now()
 	last.err = failed("watch", w.value.node.path, err)
 	w.latest.amend(last)

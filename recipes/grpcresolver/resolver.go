@@ -78,7 +78,7 @@ func (w *watcher) run(ctx context.Context) {
 	}
 }
 
-// follow publishes each change until ctx is done or discovery stops.
+// follow publishes each change until ctx is done or discovery reports an error.
 func (w *watcher) follow(ctx context.Context, discovery *recipes.Discovery) error {
 	var published []string
 	for first := true; discovery.Err() == nil; first = false {

@@ -126,7 +126,7 @@ func (r *request) followConfig(path string) error {
 // the configuration's node had when the watch started.
 func configSnapshots(watch *recipes.ConfigWatch[json.RawMessage], path string, opened client.Zxid) *snapshots {
 	return &snapshots{
-		watched: watch,
+		watched: watch, reportsErrors: true,
 		load: func() snapshot {
 			v, changed := watch.Value()
 			v.Err = watch.Err()

@@ -112,7 +112,7 @@ func (r *request) streamLatest(from *snapshots, seat *seat, filter instanceFilte
 			// The source has stopped. Do not send its last state, which may be only a result of
 			// stopping.
 			return from.Err()
-		case seat.borrowed && errors.Is(stale, client.ErrNoAuth):
+		case stale != nil && !from.reportsErrors, seat.borrowed && errors.Is(stale, client.ErrNoAuth):
 			return stale
 		}
 		s := r.events

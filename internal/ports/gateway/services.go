@@ -231,7 +231,7 @@ func serviceSnapshots(discovery *recipes.Discovery, name string) *snapshots {
 		load: func() snapshot {
 			instances, changed := discovery.Instances()
 			value := func(f instanceFilter) any { return f.apply(name, instances) }
-			return snapshot{value: value, bytes: cacheBytes(instances), changed: changed}
+			return snapshot{value: value, bytes: cacheBytes(instances), err: discovery.Err(), changed: changed}
 		},
 		current: func(r *request, _ client.Stat, zxid client.Zxid) bool { return discovery.Wait(r.ctx, zxid) == nil },
 	}

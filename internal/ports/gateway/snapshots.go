@@ -21,6 +21,9 @@ type snapshots struct {
 	watched
 	holder *budget.Holder
 	load   func() snapshot
+	// reportsErrors is set if events say why the state is out of date. Otherwise the stream ends
+	// then, so that its client does not rely on that state.
+	reportsErrors bool
 	// current reports whether the state is up to date. node is the stat that a read of the followed
 	// node returned at zxid, and the state must be at least that new. current may wait for the
 	// state to catch up.

@@ -2,7 +2,6 @@ package servicecmd
 
 import (
 	"encoding/json"
-	"errors"
 	"slices"
 	"strconv"
 	"time"
@@ -284,28 +283,15 @@ func configWatch(c *command.Call, path string) error {
 	}
 	defer w.Close()
 	var shown client.Zxid
-	reported := ""
+	check := checker(c, w)
 	return follow(c, cl, "the watch", func() (<-chan struct{}, error) {
 		v, changed := w.Value()
-		err := w.Err()
-		select {
-		case <-w.Done():
-			// Call Err again, because err may have been read before the watch ended.
-			return nil, w.Err()
-		default:
-		}
 		if v.Version > 0 && v.Zxid != shown {
 			shown = v.Zxid
 			if err := c.Print(newConfigRecord(path, "watch", v)); err != nil {
 				return nil, err
 			}
 		}
-		if err == nil {
-			reported = ""
-		} else if text := err.Error(); text != reported && !errors.Is(err, recipes.ErrNoVersion) {
-			reported = text
-			c.Out.Note("%s", text)
-		}
-		return changed, nil
+		return changed, check()
 	})
 }

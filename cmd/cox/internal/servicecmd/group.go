@@ -149,9 +149,10 @@ func watchMembers(c *command.Call, path string) error {
 	}
 	defer members.Close()
 	var before []recipes.Member
+	check := checker(c, members)
 	return follow(c, cl, "the watch", func() (<-chan struct{}, error) {
 		now, changed := members.Members()
-		if err := members.Err(); err != nil {
+		if err := check(); err != nil {
 			return nil, err
 		}
 		for _, change := range memberChanges(before, now) {

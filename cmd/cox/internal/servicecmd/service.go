@@ -205,9 +205,10 @@ func watchInstances(c *command.Call) error {
 	defer found.Close()
 	before := map[string]recipes.ServiceInstance{}
 	var order []string
+	check := checker(c, found)
 	return follow(c, cl, "the watch", func() (<-chan struct{}, error) {
 		now, changed := found.Instances()
-		if err := found.Err(); err != nil {
+		if err := check(); err != nil {
 			return nil, err
 		}
 		is := map[string]recipes.ServiceInstance{}
