@@ -200,6 +200,7 @@ func (c *Client) closeSession(ctx context.Context) error {
 	alive, cancel := c.WhileAlive(ctx)
 	defer cancel()
 	cl := c.newCall(&wire.Request{Kind: wire.CloseSession})
+	cl.Urgent = true
 	err := c.do(alive, cl, "close", "")
 	wait, gaveUp := err.(*WaitError)
 	switch {

@@ -80,10 +80,12 @@ type Config struct {
 	// expirations.
 	//
 	// Without Renew, the client renews its session only when that is safe: in the same cluster, and
-	// if the session owned nothing but registrations and the places of idle queue workers. Any other
+	// if the session owned nothing but registrations and the jobs of queue workers. Any other
 	// ephemeral node, such as a lock, counts from when its create is sent until the client deletes
-	// it. A session from Handover is assumed to own such nodes. If renewal is not safe, the client
-	// logs a warning and terminates, so that writes that relied on the lost nodes keep failing.
+	// it. A session from Handover is assumed to own such nodes. Renewal is also unsafe if another
+	// session has taken the path of a registration, other than a service instance. If it is not
+	// safe, the client logs a warning and terminates, so that writes that relied on the lost nodes
+	// keep failing.
 	Renew bool
 
 	// DisableRenewal makes every expiry terminate the client. It has no effect with Renew.

@@ -159,6 +159,10 @@ func (c *Client) Export(ctx context.Context) (Handover, error) {
 		c.mu.Unlock()
 		return Handover{}, ErrClosed
 	}
+	if c.registrations.inDoubt() { // the registrar could not end that doubt during an export
+		c.mu.Unlock()
+		return Handover{}, sessionEnd(&machine.End{State: machine.Expired, Detail: "its registrations are not restored yet"}, name, "")
+	}
 	err := c.begin(ctx, cl, name, "", now)
 	c.setExporting(err == nil)
 	c.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	machine "github.com/coxswain-io/coxswain/client/internal/session"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 	"github.com/coxswain-io/coxswain/wire"
@@ -31,7 +32,7 @@ func (s RegistrationState) String() string {
 func (s RegistrationState) Final() bool { return s >= RegistrationLost }
 
 // A Registration is an ephemeral node that the client recreates after each session renewal
-// ([Config].Renew). It is safe for concurrent use.
+// (see [Config].Renew). It is safe for concurrent use.
 type Registration struct {
 	client *Client
 	op     Op // the create operation; each attempt takes its data from the data field
@@ -39,19 +40,25 @@ type Registration struct {
 	began    time.Time
 	retryFor time.Duration // how long to retry the first create if it is throttled
 
+	// exclusive means that the program may rely on owning the path, and has not asked for every
+	// session to be renewed. The client then terminates if another session takes the path.
+	exclusive bool
+
 	setting chan struct{} // serializes Set calls, so that the newest data is written last
 
 	failures retrylog.Streak // owned by the registrar
 
 	// guarded by Client.mu
-	path       string // view-relative node path; the latest one if the node is sequential
-	data       []byte // for the next create; not changed in place
-	generation uint64 // incremented by each Set, starting at 1
-	stored     uint64 // generation of the data stored in the node
-	czxid      Zxid   // the node's czxid in the current session; 0 until it is created
-	created    bool   // the node has existed at least once
-	closing    bool   // the node is to be deleted
-	busy       bool   // the registrar has begun a step
+	path       string      // view-relative node path; the latest one if the node is sequential
+	data       []byte      // for the next create; not changed in place
+	generation uint64      // incremented by each Set, starting at 1
+	stored     uint64      // generation of the data stored in the node
+	czxid      Zxid        // the node's czxid in the current session; 0 until it is created
+	created    bool        // the node has existed at least once
+	inDoubt    bool        // r is exclusive, and another session may have taken its path since an expiry
+	owners     []SessionID // the client's sessions that may own the node at path
+	closing    bool        // the node is to be deleted
+	busy       bool        // the registrar has begun a step
 	step       registerStep
 	retryAt    time.Time // when to retry a rejected step; zero means immediately
 	watch      *Watch    // fires when the node at path is deleted; nil if no watch is set
@@ -72,6 +79,10 @@ type Registration struct {
 // [Sequential] name is taken. After the first creation, rejections only delay recreation and are
 // reported by [Registration.Err].
 //
+// Without [Config].Renew, the client's other writes wait after a renewal until the node is back or
+// the path has proved to be free. If another session has taken the path, the client terminates, and
+// those writes fail with [ErrSessionExpired].
+//
 // If ctx is done first, Register returns a [WaitError] and deletes any node it created or is still
 // creating. The node may exist briefly, so [NotApplied] reports false for the error. A preexisting
 // node is left in place.
@@ -82,6 +93,7 @@ func (c *Client) Register(ctx context.Context, path string, data []byte, opts ..
 		data: slices.Clone(data), generation: 1, changed: make(chan struct{}), path: path,
 		began: time.Now(), retryFor: patience.Of(ctx).RetryFor(c.cfg.RetryFor),
 	}
+	r.exclusive = c.cfg.renewal() == machine.RenewIfSafe && !r.op.op.Mode.Sequential() && !patience.Of(ctx).Restored
 	r.op.op.Data, r.op.op.ACL = r.data, c.protect(&r.op).op.ACL
 	r.op.op.Flags &^= znode.CreateIfAbsent // an IfAbsent response would not say who owns the node
 	if _, err := c.root.check(&r.op); err != nil {

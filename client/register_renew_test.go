@@ -144,3 +144,33 @@ func TestSetOfAPendingRegistrationChecksItsData(t *testing.T) {
 		c.has(t, "/dir/me", "old")
 	})
 }
+
+// The service deletes the nodes of a large session gradually.
+func TestRegistrationWaitsForItsOwnExpiredSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService("one:1")
+		c := connectWith(t, s, func(cfg *Config) { cfg.DisableRenewal = false })
+		mustRegister(t, c, "/me", "")
+		old := c.Session().ID
+		s.script(func() {
+			info, _ := s.table.Get(old)
+			s.table.Expire(old, info.Attempt)
+		})
+		s.cut()
+		pass(time.Second)
+		written := make(chan error, 1)
+		go func() {
+			_, _, err := c.Create(t.Context(), "/written", nil)
+			written <- err
+		}()
+		pass(time.Second)
+		if _, err := c.Export(t.Context()); len(written) > 0 || !errors.Is(err, ErrSessionExpired) {
+			t.Errorf("before the path is free: %d writes have ended, and Export returns %v", len(written), err)
+		}
+		s.remove("/me")
+		if err := <-written; err != nil {
+			t.Error(err)
+		}
+		c.has(t, "/me", "")
+	})
+}

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
@@ -54,6 +55,7 @@ func (r *Registration) begin() *registerCall {
 		s.cl = c.newCall(&wire.Request{Kind: wire.Kind(op.Kind), Ops: []znode.Op{c.root.inOp(op)}})
 		s.cl.Ownership.Creates = false // the next session restores the node
 	}
+	s.cl.Urgent = true
 	s.err = c.submit(context.Background(), s.cl, s.name, s.path)
 	// Record which session the request was submitted in; the session may have been renewed since r
 	// was read above. The count is copied because cl is recycled before conclude compares the count
@@ -124,6 +126,12 @@ func (r *Registration) conclude(s *registerCall) {
 // tried handles the reply to a create. The caller must hold mu.
 func (r *Registration) tried(err error, s *registerCall, path string, stat Stat) {
 	switch {
+	case errors.Is(err, ErrNodeExists):
+		r.inDoubt = r.exclusive && r.created
+	case err == nil, errors.Is(err, ErrNoNode), errors.Is(err, ErrQuotaExceeded), errors.Is(err, ErrNoSpace):
+		r.inDoubt = false // the path was free, and removing an obstacle may take the program's writes
+	}
+	switch {
 	case err == nil:
 		r.path, r.czxid, r.stored = path, stat.Czxid, s.generation
 		r.next(stepExamine)
@@ -154,6 +162,10 @@ func (r *Registration) examined(err error, s *registerCall, stat Stat) {
 		r.client.registrations.finish(r, RegistrationLost, r.lost())
 	case errors.Is(err, ErrNoNode):
 		r.next(stepCreate)
+	case r.inDoubt && (errors.Is(err, ErrNoAuth) || err == nil && !slices.Contains(r.owners, SessionID(stat.Owner))):
+		r.next(stepRest)
+		r.client.session.Forfeit("another session has taken "+r.path, time.Now())
+		r.client.deliver()
 	case err != nil:
 		r.refused(err)
 	case stat.Owner != uint64(r.client.session.ID()):
@@ -168,7 +180,7 @@ func (r *Registration) examined(err error, s *registerCall, stat Stat) {
 		if r.czxid != stat.Czxid {
 			r.czxid, r.stored = stat.Czxid, 0 // adopt a node that this session already owns
 		}
-		r.created = true
+		r.created, r.inDoubt, r.owners = true, false, []SessionID{r.client.session.ID()}
 		if r.stored < r.generation {
 			r.next(stepUpdate)
 			return

@@ -33,10 +33,26 @@ func (t *registrations) renew(err error) {
 			t.finish(r, RegistrationClosed, ErrClosed) // the node was deleted with its session
 			continue
 		}
-		r.step, r.retryAt = stepCreate, time.Time{}
+		r.step, r.retryAt, r.inDoubt = stepCreate, time.Time{}, r.exclusive && r.created
 		r.set(RegistrationPending, err)
 	}
 	t.signal()
+}
+
+// connected records that the client is attached to the session id. The caller must hold mu.
+func (t *registrations) connected(id SessionID) {
+	for _, r := range t.all {
+		if r.exclusive && r.created && !slices.Contains(r.owners, id) {
+			r.owners = append(r.owners, id)
+		}
+	}
+	t.signal()
+}
+
+// inDoubt reports whether the client's writes must wait, because it may have lost an exclusive
+// registration's path to another session. The caller must hold mu.
+func (t *registrations) inDoubt() bool {
+	return slices.ContainsFunc(t.all, func(r *Registration) bool { return r.inDoubt })
 }
 
 // end stops all registrations because the client terminated with err. The caller must hold mu.
@@ -80,6 +96,8 @@ func (t *registrations) close(r *Registration) {
 func (c *core) registrar() {
 	for {
 		c.mu.Lock()
+		c.session.HoldWrites(c.registrations.inDoubt(), time.Now())
+		c.deliver()
 		if len(c.registrations.all) == 0 {
 			c.registrations.running = false
 			c.mu.Unlock()
@@ -125,6 +143,7 @@ func wait(wake <-chan struct{}, pause time.Duration) {
 // due returns the registrations that need a request now, and the time until the next one is due, or
 // 0 if none is scheduled. The caller must hold mu.
 func (t *registrations) due(now time.Time) (due []*Registration, pause time.Duration) {
+	inDoubt := t.inDoubt()
 	for _, r := range t.all {
 		if r.watch != nil && r.watch.watch.Ended() {
 			r.watch = nil
@@ -134,6 +153,7 @@ func (t *registrations) due(now time.Time) (due []*Registration, pause time.Dura
 		}
 		switch left := r.retryAt.Sub(now); {
 		case r.step == stepRest:
+		case inDoubt && !r.inDoubt && r.czxid == 0: // its create waits like any other write
 		case left <= 0:
 			due = append(due, r)
 		case pause == 0 || left < pause:

@@ -388,9 +388,10 @@ func (c *core) enter(state State, err error) {
 	}
 	switch {
 	case state == Connected:
-		c.registrations.signal()
+		c.registrations.connected(c.session.ID())
 	case state == Renewing:
 		c.registrations.renew(err)
+		c.session.HoldWrites(c.registrations.inDoubt(), time.Now())
 	case state.Final():
 		c.cancel()
 		c.timer.Stop()

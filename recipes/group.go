@@ -19,7 +19,8 @@ import (
 //
 // Names are unique among current members. A member is listed from Join until it leaves or its
 // session ends. If the session is renewed ([client.Config].Renew), the member rejoins with its
-// latest metadata.
+// latest metadata. If another session has taken its name, the client terminates, or with Renew
+// waits for the name.
 //
 // A hung, disconnected or crashed process remains listed until its session expires. Membership is
 // suitable for dividing work, but mutual exclusion requires a [Lock], [Election] or [Partitioner].

@@ -333,7 +333,8 @@ func (t *taker) claimAll(ctx context.Context, items []freeItem, also []client.Op
 		if ctx.Err() != nil {
 			return nil, contextError(ctx)
 		}
-		return acquire(patience.Committed(ctx))
+		// An expiry cancels the handlers' contexts, and the writes that end a job are guarded.
+		return acquire(patience.Committed(patience.Restored(ctx)))
 	}
 	return acquireOrUndo(ctx, acquire, func(ctx context.Context, jobs []*Delivery) error {
 		if jobs[0].stopped != nil { // only a worker claims more than one

@@ -97,8 +97,8 @@ func (o WorkerOptions) policy(q *Queue) (queueitem.Policy, error) {
 //
 // If Consume cannot take jobs, for example because it lacks permission or the client has
 // terminated, it also stops, and returns the error. Jobs that it then cancels keep their place and
-// use an attempt. It survives outages and session renewal. If the session expires during a job,
-// the client renews it only with [client.Config.Renew].
+// use an attempt. It survives outages and session renewal. A running job does not keep the client
+// from renewing its session, but a lock that its handler holds does; see [client.Config.Renew].
 func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Delivery) error, options WorkerOptions) error {
 	options.FailedQueue = pathOf(layout.QueuesRoot, options.FailedQueue)
 	policy, err := options.policy(q)

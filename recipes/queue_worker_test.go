@@ -265,7 +265,7 @@ func TestConsumeOutlastsItsSession(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 1)
 		for _, renew := range []bool{true, false} {
-			c := cluster.Client(t, func(c *client.Config) { c.Renew = renew })
+			c := cluster.Client(t, func(c *client.Config) { c.DisableRenewal = !renew })
 			path := tree(t)
 			producer := recipes.NewQueue(cluster.Client(t), path)
 			put(t, producer, "job")
@@ -282,7 +282,7 @@ func TestConsumeOutlastsItsSession(t *testing.T) {
 			stop()
 			left, _ := producer.Len(t.Context())
 			if renew && (err != nil || left != 0) || !renew && (!errors.Is(err, client.ErrSessionExpired) || left != 1) {
-				t.Errorf("Renew %t: %d jobs are left: %v", renew, left, err)
+				t.Errorf("renewal %t: %d jobs are left: %v", renew, left, err)
 			}
 		}
 	})

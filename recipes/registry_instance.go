@@ -13,6 +13,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
@@ -117,7 +118,7 @@ func (r *Registry) register(ctx context.Context, at string, data []byte) (*clien
 	if there {
 		return nil, &Error{Op: "register", Path: at, Err: client.ErrNodeExists, Detail: "this process has registered the id and not closed it"}
 	}
-	node, err := r.c.Register(ctx, at, data, client.ContainerParents())
+	node, err := r.c.Register(patience.Restored(ctx), at, data, client.ContainerParents())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.own[at] = node

@@ -24,6 +24,7 @@ type Call struct {
 
 	Revocable bool // if the write is abandoned, an empty transaction is resent in its place
 	MustSend  bool // if the write is abandoned before it was sent, it is sent anyway
+	Urgent    bool // it overtakes the calls that wait because of [Session.HoldWrites]
 
 	Ownership Ownership // see [OwnershipOf]
 
@@ -100,7 +101,7 @@ func (cl *Call) Sendings() int { return cl.sendings }
 // it a new sequence number.
 func (cl *Call) Again() {
 	*cl = Call{
-		Kind: cl.Kind, Body: cl.Body, Keyed: cl.Keyed, Trace: cl.Trace, Revocable: cl.Revocable, MustSend: cl.MustSend,
+		Kind: cl.Kind, Body: cl.Body, Keyed: cl.Keyed, Trace: cl.Trace, Revocable: cl.Revocable, MustSend: cl.MustSend, Urgent: cl.Urgent,
 		Ownership: cl.Ownership, Done: cl.Done, Renewals: cl.Renewals, Result: cl.Result[:0], sendings: cl.sendings,
 	}
 }

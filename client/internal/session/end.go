@@ -61,7 +61,7 @@ func (s *Session) Expire(err error) {
 	if s.state.Final() || s.id == 0 && !s.displaced {
 		return
 	}
-	if s.config.Renewal == RenewIfSafe && s.closing == nil {
+	if s.config.Renewal == RenewIfSafe && s.closing == nil && s.obstacle == "" {
 		s.obstacle = s.renewalObstacle()
 	}
 	if s.config.Renewal == RenewNever || s.closing != nil || s.obstacle != "" {
@@ -75,6 +75,18 @@ func (s *Session) Expire(err error) {
 func (s *Session) Displace(err error) {
 	s.displaced = s.config.Renewal == RenewIfSafe
 	s.Expire(err)
+}
+
+// Forfeit ends a session that [RenewIfSafe] has opened, because the renewal has turned out to be
+// unsafe. It sends no more writes, and closes the session first to delete its nodes.
+func (s *Session) Forfeit(obstacle string, now time.Time) {
+	if s.obstacle != "" {
+		return
+	}
+	s.obstacle, s.holding = obstacle, true
+	cl := request(&wire.Request{Kind: wire.CloseSession})
+	cl.Urgent = true
+	s.Submit(cl, now)
 }
 
 // Obstacle returns why [RenewIfSafe] did not replace the expired session, or "".

@@ -60,6 +60,7 @@ type Session struct {
 	home      wire.Cluster // the previous session's cluster; zero if unknown
 	displaced bool         // another cluster has taken the place of the session's
 	obstacle  string       // see [Session.Obstacle]
+	holding   bool         // see [Session.HoldWrites]
 
 	identity
 	belief session.Belief

@@ -163,7 +163,11 @@ func (s *Session) complete(cl *Call, f *wire.ServerFrame) {
 	}
 	s.finish(cl, nil)
 	s.admit()
-	if cl.Kind == wire.CloseSession && f.Code == wire.CodeOK {
+	switch {
+	case cl.Kind != wire.CloseSession:
+	case s.obstacle != "":
+		s.End(Expired, &Rejection{wire.CodeSessionExpired, s.obstacle})
+	case f.Code == wire.CodeOK:
 		s.End(Closed, s.closing)
 	}
 }

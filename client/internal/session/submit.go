@@ -11,12 +11,29 @@ import (
 // Submit sends a call, or queues it until there is capacity.
 func (s *Session) Submit(cl *Call, now time.Time) {
 	s.at(now)
-	if len(s.queue.waiting) > 0 || !s.queue.hasRoom(cl, s.limits.Window, s.link.callsMax()) {
+	at := len(s.queue.waiting)
+	for cl.Urgent && s.holding && at > 0 && !s.queue.waiting[at-1].Urgent {
+		at--
+	}
+	if at > 0 || !s.mayLaunch(cl) {
 		cl.place = waiting
-		s.queue.waiting = append(s.queue.waiting, cl)
+		s.queue.waiting = slices.Insert(s.queue.waiting, at, cl)
 		return
 	}
 	s.launch(cl)
+}
+
+// HoldWrites sets whether writes wait, and with them all later calls, unless they are urgent.
+func (s *Session) HoldWrites(yes bool, now time.Time) {
+	s.at(now)
+	s.holding = yes || s.obstacle != ""
+	s.admit()
+}
+
+// mayLaunch reports whether cl can be put in flight, if no earlier call is waiting.
+func (s *Session) mayLaunch(cl *Call) bool {
+	held := s.holding && !cl.Urgent && cl.Kind.Write()
+	return !held && s.queue.hasRoom(cl, s.limits.Window, s.link.callsMax())
 }
 
 // Abandon records that cl's caller has stopped waiting. It reports false if cl already completed.
@@ -169,7 +186,7 @@ func (s *Session) sendAll(first bool) {
 // admit puts waiting calls in flight while there is capacity.
 func (s *Session) admit() {
 	n := 0
-	for n < len(s.queue.waiting) && s.queue.hasRoom(s.queue.waiting[n], s.limits.Window, s.link.callsMax()) {
+	for n < len(s.queue.waiting) && s.mayLaunch(s.queue.waiting[n]) {
 		s.launch(s.queue.waiting[n])
 		n++
 	}

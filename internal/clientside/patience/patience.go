@@ -22,8 +22,9 @@ type Patience struct {
 	// Revocable keeps writes from being resent once their caller has stopped waiting.
 	Revocable bool
 
-	// Restored means that the caller creates its ephemeral nodes again in the next session, and
-	// guards nothing with them. They do not keep the client from renewing its session.
+	// Restored means that the caller's ephemeral nodes do not keep the client from renewing its
+	// session, even if another session takes their paths. The caller carries on in the next session,
+	// and makes no unguarded write that relies on them.
 	Restored bool
 
 	// MovedFrom is the path at which the session created the ephemeral node that it now deletes.
