@@ -41,7 +41,7 @@ func (c *Client) do(ctx context.Context, cl *machine.Call, op, path string) erro
 	}
 	addIdempotencyKey(ctx, cl)
 	p := patience.Of(ctx)
-	cl.Revocable, cl.MustSend = p.Revocable, p.MustSend
+	cl.MustSend = p.MustSend || cl.Kind == wire.CloseSession
 	if p.Restored {
 		cl.Ownership.Creates = false
 	}
@@ -321,7 +321,7 @@ func (c *core) abandon(ctx context.Context, cl *machine.Call, op, path string) e
 	}
 	if !cl.Numbered() {
 		err = c.waitError(ctx, cl, op, path) // Abandon may have withdrawn the write
-	} else if cl.Revocable && c.conn != nil {
+	} else if !cl.MustSend && c.conn != nil {
 		c.conn.Revoke(c.session.Numbers(cl))
 	}
 	c.deliver()

@@ -59,7 +59,7 @@
 //
 //   - A read's response is discarded.
 //   - A write that has not been sent is never sent; [NotApplied] reports true.
-//   - A write that was sent cannot be canceled and will be applied if the session survives. Its
+//   - A write that was sent is not sent again, but may be applied if it reaches a server. Its
 //     error is neither NotApplied nor [Unknown].
 //   - [Client.Close] leaves the session to time out.
 //

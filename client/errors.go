@@ -238,9 +238,9 @@ func NotApplied(err error) bool {
 }
 
 // Unknown reports whether err is from a write that may have been applied, because it was sent but
-// its session ended before the response. A canceled write is not unknown: it will be applied if the
-// session survives. [WriteOf] and [Client.Outcome] can resolve either case, within the limits
-// that Outcome describes.
+// its session ended before the response. It reports false for a write that was canceled after it
+// was sent, which may be applied too; [NotApplied] reports false for both. [WriteOf] and
+// [Client.Outcome] can resolve either case, within the limits that Outcome describes.
 func Unknown(err error) bool {
 	if e, ok := errors.AsType[*WaitError](err); ok {
 		return e.unknown

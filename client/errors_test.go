@@ -81,7 +81,7 @@ func TestCauseOfAContextDoesNotSayWhatBecameOfAWrite(t *testing.T) {
 		}
 		pass(time.Minute)
 		w, ok := WriteOf(err)
-		if out, err := c.Outcome(t.Context(), w); !ok || err != nil || out.Fate != FateApplied {
+		if out, err := c.Outcome(t.Context(), w); !ok || err != nil || out.Fate != FateNever {
 			t.Errorf("its name %v, %v: %+v, %v", w, ok, out, err)
 		}
 	})

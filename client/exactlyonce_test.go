@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -165,10 +166,10 @@ func TestServersThatCannotServeAreLeft(t *testing.T) {
 	}
 }
 
-func TestCancelledWriteIsStillCarriedOut(t *testing.T) {
+func TestCancelledWriteThatMustBeSentIsStillCarriedOut(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *service, c *Client) {
 		s.script(func() { s.onRequest = once(wire.Create, ignore) })
-		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		ctx, cancel := context.WithTimeout(patience.MustSend(t.Context()), time.Millisecond)
 		defer cancel()
 		data := []byte("before")
 		_, _, err := c.Create(ctx, "/a", data)

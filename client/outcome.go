@@ -99,10 +99,11 @@ const (
 	// FateRefused means that the write was rejected without effect. [Outcome].Err contains its
 	// error.
 	FateRefused
-	// FateNever means that the session ended without applying the write.
+	// FateNever means that the write was not applied and never will be, because its session ended
+	// or its caller stopped waiting first.
 	FateNever
-	// FateOpen means that the write is not yet applied, but its session is alive and may still send
-	// it.
+	// FateOpen means that the write is not yet applied, but its session is alive and it may still
+	// arrive.
 	FateOpen
 )
 
@@ -178,6 +179,9 @@ func (c *Client) Outcome(ctx context.Context, w WriteID) (Outcome, error) {
 func (c *Client) outcome(kind wire.Kind, code Code, zxid Zxid, result []byte) (Outcome, error) {
 	if code != wire.CodeOK {
 		f, err := wire.DecodeFailure(result)
+		if code == wire.CodeBadArguments && f.Path == machine.RevokedPath {
+			return Outcome{Fate: FateNever}, err
+		}
 		f.Path = c.root.out(f.Path)
 		return Outcome{Fate: FateRefused, Err: (&serviceError{code, f}).of(kind.String(), f.Path, znode.Guard{})}, err
 	}

@@ -111,7 +111,7 @@ func TestFateOfAWriteWhoseCallerStoppedWaiting(t *testing.T) {
 		if err := c.Sync(ctx); err != nil {
 			t.Fatal(err)
 		}
-		if out, err := other.Outcome(ctx, w); err != nil || out.Fate != FateApplied || out.Path != "/a" {
+		if out, err := other.Outcome(ctx, w); err != nil || out.Fate != FateNever {
 			t.Errorf("after: %+v, %v", out, err)
 		}
 		if _, _, err := c.Create(ctx, "/b", nil); err != nil { // tells the service that the answer has come

@@ -194,7 +194,8 @@ func (r *Registration) Err() error {
 // Set replaces the node's data in the current and future sessions. If the state is
 // [RegistrationPending], or the session is renewed during the call, Set returns without waiting for
 // the node, and the data is stored when the node is recreated. It fails like [Client.Set], and
-// rejected data is discarded. In a final state it returns [Registration.Err].
+// rejected data is discarded. If Set is canceled after it was sent, the node may keep its old data
+// until the next Set or recreation. In a final state Set returns [Registration.Err].
 func (r *Registration) Set(ctx context.Context, data []byte) error {
 	const name = "set"
 	select {

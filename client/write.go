@@ -14,7 +14,7 @@ import (
 //
 // Like every write, it is applied exactly once and in session order, despite connection failures.
 // If ctx is done before the write is sent, it is never sent. If ctx is done later, the call returns
-// an error, but the write is still applied if the session survives.
+// an error and the write is not sent again, but it may still be applied.
 //
 // Create can fail with:
 //

@@ -247,7 +247,7 @@ var blockingCalls = []subject{
 	{"RateLimiter", func(s *scene) any {
 		s.check(recipes.NewRateLimiter(s.rival, "/r", 20, 1).Wait(s.ctx, 1))
 		return recipes.NewRateLimiter(s.c, "/r", 20, 1)
-	}, calls{"Allow": {1}, "Wait": {1}, "SetLimit": {10, 2}}},
+	}, calls{"Allow": {1}, "Attempt": {1}, "Wait": {1}, "SetLimit": {10, 2}}},
 	{"Registry", func(s *scene) any {
 		s.keep(recipes.NewRegistry(s.rival, "/r").Register(s.ctx, recipes.Service{Name: "web", Address: "b:80"}))
 		return recipes.NewRegistry(s.c, "/r")

@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/sleep"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
@@ -133,7 +134,8 @@ func (o *Once) run(ctx context.Context, path string, lock *Lock, step Step) (res
 	}
 	store := client.CreateOp(path, bytes.Clone(result), client.TTL(o.remember), client.Parents(), client.Provisional())
 	ops = append(ops[:len(ops):len(ops)], store)
-	if _, err = h.Commit(ctx, ops...); atLimit(err) {
+	// The step has run, so its result must be stored even if the caller gives up.
+	if _, err = h.Commit(patience.MustSend(ctx), ops...); atLimit(err) {
 		release = false
 		stored := make(chan error, 1)
 		go func() { stored <- o.storeAndRelease(h, path, ops) }()
@@ -172,7 +174,7 @@ func (o *Once) storeAndRelease(h *Hold, path string, ops []client.Op) (err error
 		if sleep.For(h.Context(), storeRetryPause) != nil {
 			return h.Err()
 		}
-		_, err := h.Commit(h.Context(), ops...)
+		_, err := h.Commit(patience.MustSend(h.Context()), ops...)
 		if !atLimit(err) || time.Since(began) > o.remember {
 			return err
 		}

@@ -69,7 +69,8 @@ func TestAbandonedCallsModel(t *testing.T) {
 		c := cluster.Client(t, wrapConns(func(conn net.Conn) net.Conn {
 			return tap.Wrap(conn, tap.Requests(func(r *wire.Request, frame []byte) []byte {
 				for _, op := range r.Ops {
-					sent.Store(strings.Split(op.Path, "/")[1], nil)
+					name, _, _ := strings.Cut(strings.TrimPrefix(op.Path, "/"), "/")
+					sent.Store(name, nil)
 				}
 				return frame
 			}), tap.Pass)

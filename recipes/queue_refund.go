@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 )
 
 // refundWait is how long a worker tries to return a job without counting the delivery. Unlike a
@@ -38,7 +39,7 @@ func (d *Delivery) refundOrRemove(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, refundWait)
 	defer cancel()
 	claim := d.claim("release", func(ctx context.Context, ops []client.Op) error {
-		_, err := commit(ctx, d.c, d.path, d.Checks(), ops)
+		_, err := commit(patience.MustSend(ctx), d.c, d.path, d.Checks(), ops)
 		return err
 	})
 	err := retryThrottled(limited, "release", d.queue.path, true, func() error { return claim.Refund(limited) })

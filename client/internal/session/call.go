@@ -22,9 +22,8 @@ type Call struct {
 	Keyed wire.Kind
 	Trace wire.Trace // trace context; zero if there is none
 
-	Revocable bool // if the write is abandoned, an empty transaction is resent in its place
-	MustSend  bool // if the write is abandoned before it was sent, it is sent anyway
-	Urgent    bool // it overtakes the calls that wait because of [Session.HoldWrites]
+	MustSend bool // the write is sent and resent even if it is abandoned
+	Urgent   bool // it overtakes the calls that wait because of [Session.HoldWrites]
 
 	Ownership Ownership // see [OwnershipOf]
 
@@ -54,6 +53,7 @@ type Call struct {
 	sent      bool // sent at least once
 	deferred  bool // not sent on this connection yet: see [Session.send]
 	abandoned bool // no caller waits for it
+	revoked   bool // an abandoned write whose Body has been replaced; see [queue.revoke]
 	withdrawn bool // a write that was abandoned in flight, and will never be sent
 
 	// Used by the session's internal requests.
@@ -101,13 +101,13 @@ func (cl *Call) Sendings() int { return cl.sendings }
 // it a new sequence number.
 func (cl *Call) Again() {
 	*cl = Call{
-		Kind: cl.Kind, Body: cl.Body, Keyed: cl.Keyed, Trace: cl.Trace, Revocable: cl.Revocable, MustSend: cl.MustSend, Urgent: cl.Urgent,
+		Kind: cl.Kind, Body: cl.Body, Keyed: cl.Keyed, Trace: cl.Trace, MustSend: cl.MustSend, Urgent: cl.Urgent,
 		Ownership: cl.Ownership, Done: cl.Done, Renewals: cl.Renewals, Result: cl.Result[:0], sendings: cl.sendings,
 	}
 }
 
 // Numbered reports whether the call is a write that has been assigned a sequence number and was not
-// withdrawn. Such a write is retried for as long as the session lives.
+// withdrawn. Such a write may be applied.
 func (cl *Call) Numbered() bool { return cl.seq != 0 && !cl.withdrawn }
 
 // request returns an internal call, for which no caller waits.

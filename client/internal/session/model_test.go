@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -34,16 +35,23 @@ type model struct {
 	must     []uint64                     // writes that have succeeded
 	mustNot  []uint64                     // writes that have had no effect
 	ended    map[session.ID]time.Duration // when the client knew that a session had ended
+	givenUp  map[uint64]abandonedWrite
 	watchers []*watcher
 	readers  map[*Call]*reader
+}
+
+// An abandonedWrite is a write whose caller has stopped waiting.
+type abandonedWrite struct {
+	Write    // without password and kind; zero if the caller was told that it has no effect
+	mustSend bool
 }
 
 func newModel(seed uint64) *model {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	m := &model{
 		rng: rng, service: newService(rng), begin: time.Now(), calls: map[*Call]uint64{}, ended: map[session.ID]time.Duration{},
-		readers: map[*Call]*reader{},
-		rate:    1 - rng.Float64()/session.ClockMarginDivisor,
+		readers: map[*Call]*reader{}, givenUp: map[uint64]abandonedWrite{},
+		rate: 1 - rng.Float64()/session.ClockMarginDivisor,
 	}
 	renewal := RenewAlways
 	if seed%4 == 0 {
@@ -78,12 +86,65 @@ func (m *model) deliver() error {
 		m.conn = nil
 	}
 	if m.conn != nil && r.Send != SendNothing {
+		before := len(m.conn.toServer)
 		m.service.post(&m.conn.toServer, m.real, m.s.TakeOutput(nil))
+		if err := m.checkSent(m.conn.toServer[before:]); err != nil {
+			return err
+		}
 	}
 	if r.Tick > 0 {
 		m.tick = m.real + r.Tick
 	}
 	return nil
+}
+
+// checkSent fails if frames include a write whose caller has given up.
+func (m *model) checkSent(frames []frame) error {
+	for _, f := range frames {
+		var r wire.Request
+		if err := wire.DecodeRequest(f.body, &r); err != nil {
+			return err
+		}
+		if r.Kind != wire.Set {
+			continue
+		}
+		n := binary.BigEndian.Uint64(r.Ops[0].Data)
+		if w, abandoned := m.givenUp[n]; abandoned && !w.mustSend {
+			return fmt.Errorf("write %d was sent after it was abandoned", n)
+		}
+	}
+	return nil
+}
+
+// checkAbandoned fails unless each abandoned write's recorded outcome says whether it was applied,
+// and the current session has applied those that it must send.
+func (m *model) checkAbandoned() error {
+	for n, w := range m.givenUp {
+		_, applied := slices.BinarySearch(m.service.applied, n)
+		code, recorded := m.service.codes[w.Write]
+		if applied != (recorded && code == wire.CodeOK) {
+			return fmt.Errorf("abandoned write %d: applied %t, but outcome %v, recorded %t", n, applied, code, recorded)
+		}
+		if w.mustSend && w.Seq != 0 && w.Session == m.s.ID() && !m.s.state.Final() && !applied {
+			return fmt.Errorf("abandoned write %d had to be sent, and was not applied", n)
+		}
+	}
+	return nil
+}
+
+// abandon stops waiting for cl.
+func (m *model) abandon(cl *Call) {
+	w, _ := m.s.WriteOf(cl)
+	if !m.s.Abandon(cl, m.now()) {
+		return
+	}
+	if !cl.Numbered() {
+		w = Write{}
+	}
+	if cl.Kind.Write() && (w.Session != 0 || !cl.Numbered()) { // or else its session is not open yet
+		m.givenUp[m.calls[cl]] = abandonedWrite{Write{Session: w.Session, Seq: w.Seq}, cl.MustSend}
+	}
+	delete(m.calls, cl)
 }
 
 // finish checks the end of a call.
@@ -158,9 +219,7 @@ func (m *model) act() {
 		m.submit(&wire.Request{Kind: wire.Sync}, 0)
 	case 8:
 		for cl := range m.calls {
-			if m.s.Abandon(cl, m.now()) {
-				delete(m.calls, cl)
-			}
+			m.abandon(cl)
 			return
 		}
 	case 9:
@@ -189,7 +248,7 @@ func (m *model) submit(r *wire.Request, n uint64) {
 	if m.s.state.Final() {
 		return
 	}
-	cl := &Call{Kind: r.Kind, Body: wire.AppendRequestBody(nil, r)}
+	cl := &Call{Kind: r.Kind, Body: wire.AppendRequestBody(nil, r), MustSend: n%4 == 1}
 	m.calls[cl] = n
 	m.s.Submit(cl, m.now())
 }
@@ -281,7 +340,7 @@ func (m *model) check() error {
 	if len(m.calls) > 0 {
 		return fmt.Errorf("%d calls have not ended", len(m.calls))
 	}
-	if err := m.checkReaders(); err != nil {
+	if err := cmp.Or(m.checkAbandoned(), m.checkReaders()); err != nil {
 		return err
 	}
 	for i, w := range m.watchers {
@@ -317,7 +376,7 @@ func (m *model) settle() error {
 		if err := m.step(); err != nil {
 			return err
 		}
-		if m.conn != nil && len(m.calls) == 0 && len(m.conn.toServer)+len(m.conn.toClient) == 0 {
+		if m.conn != nil && len(m.calls)+len(m.s.queue.inFlight) == 0 && len(m.conn.toServer)+len(m.conn.toClient) == 0 {
 			break
 		}
 	}

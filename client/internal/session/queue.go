@@ -5,6 +5,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // queue holds a session's calls: those in flight, in send (and therefore reply) order, and those
@@ -68,11 +69,17 @@ func (q *queue) withdraw(cl *Call) {
 	q.remove(func(w *Call) bool { return w == cl })
 }
 
-// revoke replaces an abandoned write with an empty transaction. The write cannot simply be removed,
-// because sequence numbers must have no gaps.
+// RevokedPath is the path in the transaction that replaces an abandoned write. It is invalid, so the
+// service rejects that transaction with [wire.CodeBadArguments], whatever the caller's permissions.
+const RevokedPath = "revoked"
+
+// revoke makes the session send a rejected transaction in place of an abandoned write. The write
+// cannot simply be removed, because sequence numbers must have no gaps. The service records the
+// outcome of whichever arrives first, so the reply may still be that of the original Kind.
 func (q *queue) revoke(cl *Call) {
 	q.bytes -= cl.Size()
-	cl.Kind, cl.Keyed, cl.Body = wire.Multi, 0, wire.AppendRequestBody(nil, &wire.Request{Kind: wire.Multi})
+	replacement := wire.Request{Kind: wire.Multi, Ops: []znode.Op{{Kind: znode.OpCheck, Path: RevokedPath}}}
+	cl.revoked, cl.Body = true, wire.AppendRequestBody(nil, &replacement)
 	q.bytes += cl.Size()
 }
 

@@ -20,7 +20,8 @@ type service struct {
 	heard   map[session.ID]time.Duration // when the service last heard from a session
 	opened  uint64
 	zxid    znode.Zxid
-	applied []uint64 // the numbers of the writes
+	applied []uint64            // the numbers of the writes
+	codes   map[Write]wire.Code // the recorded outcomes, by session and sequence number
 	history []wire.Event
 	horizon znode.Zxid // persistent watches cannot be resumed from before it
 	begun   map[wire.WatchID]znode.Zxid
@@ -48,6 +49,7 @@ const delayMax = 20 * time.Millisecond
 
 func newService(rng *rand.Rand) *service {
 	s := &service{rng: rng, table: session.NewTable(), heard: map[session.ID]time.Duration{}, begun: map[wire.WatchID]znode.Zxid{}}
+	s.codes = map[Write]wire.Code{}
 	s.table.Beat(session.Beat{Server: 1, Boot: 1, Number: 1})
 	return s
 }
@@ -173,12 +175,16 @@ func (s *service) write(c *connection, at time.Duration, r *wire.Request) []byte
 	case session.Refuse:
 		return wire.AppendFailure(nil, wire.Code(code), s.zxid, &znode.Error{Actual: int64(info.Last)})
 	}
-	if len(r.Ops) == 1 && r.Ops[0].Kind == znode.OpSet {
+	if r.Kind == wire.Set {
 		n := binary.BigEndian.Uint64(r.Ops[0].Data)
 		s.applied = append(s.applied, n)
 		s.change(at, 1+int(n%3))
 	}
 	reply := wire.AppendOutcome(nil, r.Kind, s.zxid, []znode.Result{{Path: "/a", Kind: znode.OpSet}})
+	if len(r.Ops) == 1 && r.Ops[0].Validate() != nil {
+		reply = wire.AppendFailure(nil, wire.CodeBadArguments, s.zxid, r.Ops[0].Validate())
+	}
+	s.codes[Write{Session: c.id, Seq: r.Seq}] = wire.OutcomeCode(reply)
 	s.table.Record(c.id, r.Seq, reply)
 	return reply
 }

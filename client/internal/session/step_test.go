@@ -195,7 +195,6 @@ func TestAbandonedReadMakesRoomWhileOffline(t *testing.T) {
 func TestRevokedWriteKeepsItsNumber(t *testing.T) {
 	h := connected(t)
 	cl := h.call(wire.Set, 100)
-	cl.Revocable = true
 	h.Abandon(cl, h.now)
 	h.reconnect()
 	check(t, "number", h.sends(wire.Multi)[0].Seq, 1)

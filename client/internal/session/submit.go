@@ -47,14 +47,15 @@ func (s *Session) Abandon(cl *Call, now time.Time) bool {
 		cl.place = outside
 		s.admit() // later calls may fit now
 	case inFlight:
-		// A call that was sent stays in the queue, so that its reply can be matched. A write is also
-		// resent, so that the sequence numbers have no gap.
+		// A call that was sent stays in the queue, so that its reply can be matched.
 		cl.abandoned, cl.Watch = true, nil
-		if cl.seq != 0 && !cl.sent && !cl.MustSend {
+		switch {
+		case cl.seq == 0 || cl.MustSend:
+		case cl.sent:
+			s.queue.revoke(cl)
+		default:
 			s.queue.withdraw(cl)
 			s.admit()
-		} else if cl.seq != 0 && cl.Revocable {
-			s.queue.revoke(cl)
 		}
 		if cl.seq == 0 && (!s.link.up || !cl.sent) {
 			s.queue.remove(func(r *Call) bool { return r == cl })
@@ -137,7 +138,9 @@ func (s *Session) send(cl *Call, first bool) {
 		cl.firstXid = cl.xid
 	}
 	kind := cl.Kind
-	if cl.Keyed != 0 {
+	if cl.revoked {
+		kind = wire.Multi
+	} else if cl.Keyed != 0 {
 		kind = cl.Keyed
 	}
 	s.link.out = wire.AppendTracedRequest(s.link.out, kind, cl.xid, cl.seq, s.queue.acked, cl.Body, cl.Trace)

@@ -15,12 +15,9 @@ type Patience struct {
 	// Endless makes calls wait for a server until their context is done.
 	Endless bool
 
-	// MustSend keeps a queued write that has not been sent when its caller stops waiting. By
-	// default such a write is withdrawn. It is for writes that give something up.
+	// MustSend keeps sending a queued write after its caller has stopped waiting. By default such a
+	// write is not sent again, or not at all. It is for writes that give something up.
 	MustSend bool
-
-	// Revocable keeps writes from being resent once their caller has stopped waiting.
-	Revocable bool
 
 	// Restored means that the caller's ephemeral nodes do not keep the client from renewing its
 	// session, even if another session takes their paths. The caller carries on in the next session,
@@ -63,13 +60,6 @@ func MustSend(ctx context.Context) context.Context {
 	return context.WithValue(ctx, key{}, p)
 }
 
-// Revocable returns a context whose writes are [Patience.Revocable].
-func Revocable(ctx context.Context) context.Context {
-	p := Of(ctx)
-	p.Revocable = true
-	return context.WithValue(ctx, key{}, p)
-}
-
 // Restored returns a context whose ephemeral nodes are [Patience.Restored].
 func Restored(ctx context.Context) context.Context {
 	p := Of(ctx)
@@ -109,7 +99,7 @@ func (p Patience) RetryFor(usual time.Duration) time.Duration {
 	return usual
 }
 
-// Revoker is an in-process connection whose server can stop sending a [Patience.Revocable] write.
+// Revoker is an in-process connection whose server can stop sending an abandoned write.
 type Revoker interface {
 	// Revoke reports that write seq was abandoned. acked is the last write for which the client has
 	// a response.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/clientside/batchdelete"
-	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 )
@@ -38,7 +37,7 @@ func (r *request) deleteInBatches(path string) error {
 			}
 			ctx, cancel := context.WithTimeout(r.lifetime, answerMax)
 			defer cancel()
-			done, err := r.transact(patience.Revocable(ctx), nil, ops, nil)
+			done, err := r.transact(ctx, nil, ops, nil)
 			for _, result := range done.Results {
 				deleted += result.Count
 			}

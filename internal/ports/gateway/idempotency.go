@@ -48,15 +48,12 @@ func (r *request) nextKey() string {
 }
 
 // writeContext returns the context for the request's next write, with its idempotency key. It is
-// only for writes that do not depend on an earlier read; others use [request.once]. The context is
-// revocable, because the gateway's session outlives the request and must not resend the write after
-// the request has ended (rule C-4).
+// only for writes that do not depend on an earlier read; others use [request.once].
 func (r *request) writeContext() context.Context {
-	ctx := patience.Revocable(r.ctx)
 	if key := r.nextKey(); key != "" {
-		return client.WithIdempotencyKey(ctx, key)
+		return client.WithIdempotencyKey(r.ctx, key)
 	}
-	return ctx
+	return r.ctx
 }
 
 // once runs a recipe's read-modify-write operation, guarded by the request's Coxswain-Hold and
@@ -67,9 +64,12 @@ func (r *request) once(operation func(commit recipes.CommitFunc) error) (replaye
 	var result error
 	run := func(keyed context.Context) error {
 		result = operation(func(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
-			if len(ops) > 0 {
+			switch {
+			case len(ops) > 0 && patience.Of(ctx).MustSend:
+				ctx = patience.MustSend(keyed)
+			case len(ops) > 0:
 				ctx = keyed
-			} else if r.hold == (hold{}) {
+			case r.hold == (hold{}):
 				return nil, nil
 			}
 			done, err := r.transact(ctx, nil, ops, nil)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
@@ -224,7 +223,6 @@ func (b *batch) exchange(w *wait, commit recipes.CommitFunc) ([]recipes.Item, *p
 // finishAlone applies an entry in its own transaction. The claim guards that write, so it needs no
 // idempotency key.
 func (b *batch) finishAlone(f *finish) {
-	ctx := patience.Revocable(b.ctx)
 	claim := b.claim(f.hold, &f.result, func(ctx context.Context, ops ...client.Op) ([]client.Result, error) {
 		_, err := b.client.Multi(ctx, append(f.hold.checks(), ops...)...)
 		if e, ok := err.(*client.Error); ok && e.Index == 0 && (e.Code == wire.CodeNoNode || e.Code == wire.CodeMismatch) {
@@ -232,7 +230,7 @@ func (b *batch) finishAlone(f *finish) {
 		}
 		return nil, err
 	})
-	state, err := b.apply(ctx, claim, f)
+	state, err := b.apply(b.ctx, claim, f)
 	switch {
 	case err == nil:
 		f.result.State = state
