@@ -174,7 +174,9 @@ RACE_TEST = GORACE=atexit_sleep_ms=0 $(RACE_GO) test $(RACE) -vet=off
 # Runs the full in-process tests and the contract suite's servers under the race detector (needs
 # gcc).
 race:
-	@$(RACE_TEST) -p 4 -timeout 40m $(filter-out $(CORE),$(IN_PROCESS))
+	@# The parallel tests of recipes use every core, so other packages would only eat into its timeout.
+	$(RACE_TEST) -timeout 40m ./recipes
+	@$(RACE_TEST) -p 4 -timeout 40m $(filter-out $(CORE) ./recipes,$(IN_PROCESS))
 	SLOW=1 $(RACE_TEST) -p 3 -short $(CORE)
 	$(RACE_GO) build $(RACE) -o bin/race/ ./cmd/coxswain
 	$(BUILD) -o bin/race/ ./cmd/cox
