@@ -25,6 +25,8 @@ type Identity struct {
 
 // Caller is an identity together with the grants of its roles. A nil Caller is the service itself
 // and has every permission.
+//
+// Unstable: not for applications; it may change in any release.
 type Caller struct {
 	Identity
 	grants []Grant
@@ -42,6 +44,8 @@ type Caller struct {
 
 // Reader returns an internal caller that can only read the nodes covered by pattern, regardless of
 // their ACLs.
+//
+// Unstable: not for applications; it may change in any release.
 func Reader(pattern string) *Caller {
 	return &Caller{reader: true, grants: []Grant{{Perms: Read, Pattern: pattern, Role: "reader"}}}
 }

@@ -86,6 +86,8 @@ func (r *listRules) nextEntry(text string) int {
 
 // Resolve returns the ACL to store when c sets l, with "auth" expanded to c's identities and
 // duplicates removed. The error identifies any invalid entry.
+//
+// Unstable: not for applications; it may change in any release.
 func (l List) Resolve(c *Caller) (List, error) {
 	if len(l) == 0 {
 		return nil, fmt.Errorf("an access control list has at least one entry")

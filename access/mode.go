@@ -68,6 +68,8 @@ func ParseMode(data string) (m Mode, err error) {
 }
 
 // RequiresLogins reports whether data, as the data of [Root], requires logins everywhere.
+//
+// Unstable: not for applications; it may change in any release.
 func RequiresLogins(data []byte) bool {
 	required, _ := parseRequired(string(data))
 	return required

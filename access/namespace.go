@@ -110,6 +110,8 @@ func (n Namespace) String() string {
 }
 
 // CheckWithNamespaces is like [CheckStrict], and also accepts namespace records.
+//
+// Unstable: not for applications; it may change in any release.
 func CheckWithNamespaces(path string, data []byte) error {
 	switch NamespaceRoot {
 	case path:
@@ -218,6 +220,8 @@ func (c *Caller) covers(path string) bool {
 
 // NamespacesReader is like [Reader], but may also read the namespace records, and pattern relative
 // to each namespace root.
+//
+// Unstable: not for applications; it may change in any release.
 func NamespacesReader(pattern string) *Caller {
 	c := Reader(pattern)
 	c.listsNamespaces = true

@@ -98,6 +98,8 @@ func FormatRole(grants []Grant) string {
 
 // CheckPathRole validates a role record by the rules below feature level 16, which have no key
 // grants.
+//
+// Unstable: not for applications; it may change in any release.
 func CheckPathRole(name, data string) error {
 	_, err := parseRole(name, data, false)
 	return err

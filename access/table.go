@@ -29,6 +29,8 @@ func Reserved(path string) bool { return nodepath.Within(path, ReservedRoot) }
 
 // Table is the parsed form of the nodes under [Root]. The zero value is an open cluster with no
 // users.
+//
+// Unstable: not for applications; it may change in any release.
 type Table struct {
 	mode    Mode
 	users   map[string]UserRecord
@@ -42,11 +44,15 @@ type Table struct {
 // Concerns reports whether path is in the subtree of access control records or of quota records.
 // These are the reserved nodes that administrators may write. Their data must pass [Check], and
 // changes to them must be tracked.
+//
+// Unstable: not for applications; it may change in any release.
 func Concerns(path string) bool {
 	return nodepath.Within(path, Root) || nodepath.Within(path, QuotaRoot)
 }
 
 // Check validates data for a path for which [Concerns] is true.
+//
+// Unstable: not for applications; it may change in any release.
 func Check(path string, data []byte) error {
 	_, err := parse(path, data)
 	return err
@@ -202,6 +208,8 @@ func (t *Table) LockedOut() *Caller { return &Caller{users: t} }
 
 // CheckStrict is like [Check], and also rejects a role pattern such as /pay-*, which looks like a
 // glob but would only match that literal name.
+//
+// Unstable: not for applications; it may change in any release.
 func CheckStrict(path string, data []byte) error {
 	r, err := parse(path, data)
 	if err != nil {

@@ -56,11 +56,6 @@ func (machine) Dial(ctx context.Context, network, addr string) (net.Conn, error)
 // An Option modifies each server's configuration before the server starts.
 type Option func(*server.Config)
 
-// WithNewestLevel has no effect.
-//
-// Deprecated: Every new cluster starts at the newest feature level.
-func WithNewestLevel() Option { return func(*server.Config) {} }
-
 // Start starts a cluster of n servers and waits until they are ready. The servers are stopped when
 // the test ends.
 func Start(t testing.TB, n int, options ...Option) *Cluster {

@@ -13,8 +13,13 @@ var deliberate = []string{
 	// Removed, because no other package used them.
 	"client.PreferLeaves", "recipes.Queue.CancelThrough", "recipes.Queue.RetryOps",
 
-	// Its last parameter applied only at feature level 15.
-	"access.Table.Publishes",
+	// Removed, because it had no effect.
+	"server/servertest.WithNewestLevel",
+
+	// Unstable, because they exist for the server.
+	"access.Caller", "access.Check", "access.CheckPathRole", "access.CheckStrict",
+	"access.CheckWithNamespaces", "access.Concerns", "access.List.Resolve",
+	"access.NamespacesReader", "access.Reader", "access.RequiresLogins", "access.Table",
 
 	// Unstable, because they exist for the ports and cox.
 	"recipes.CommitFunc", "recipes.CommitWith", "recipes.Delivery.PutBack",
