@@ -31,10 +31,10 @@ func (c *Config) checkHold() error {
 	return nil
 }
 
-// reachFloor returns once the applied state has a level that this release serves. It raises older
-// data to the floor, and a new cluster to the newest level. Either needs only a majority, so that one
-// dead member cannot keep the others from serving. The log has refused to open if older data is on
-// hold, and stops the server if it finds a peer of an older release beside such data.
+// reachFloor returns nil once the applied state has a level that this release serves. It raises
+// older data to the floor, and a new cluster to the newest level. Either needs only a majority, so
+// that one dead member cannot keep the others from serving. The log has refused to open if older data
+// is on hold, and stops the server if it finds a peer of an older release beside such data.
 func (s *Server) reachFloor(ctx context.Context) error {
 	if err := s.register(ctx); err != nil {
 		return err
@@ -42,11 +42,15 @@ func (s *Server) reachFloor(ctx context.Context) error {
 	mayBeNewest := !s.config.HoldLevel
 	for !s.replica.serves() {
 		from, to := s.replica.level(), state.LevelFloor
-		s.replica.read(func(st *store) {
-			if mayBeNewest && st.IsNew() {
-				to = state.LevelNewest
-			}
-		})
+		var isNew bool
+		s.replica.read(func(st *store) { isNew = st.IsNew() })
+		if isNew && mayBeNewest {
+			to = state.LevelNewest
+		}
+		// A server that refuses to serve must leave data that its previous release can open.
+		if !isNew && s.refuseIfOpen() {
+			return s.refusal
+		}
 		err := s.raft.PrepareLevelByMajority(ctx, uint64(to))
 		if err == nil {
 			err = s.proposeRaise(ctx, from, to)

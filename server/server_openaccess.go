@@ -68,6 +68,15 @@ func (c *Config) checkMode(e admit.Exposure, m admit.Mode) error {
 	return nil
 }
 
+// refuseIfOpen makes [Server.Ready] fail if checkMode rejects the cluster, and reports whether it did.
+func (s *Server) refuseIfOpen() bool {
+	s.refusal = s.config.checkMode(s.exposure, s.replica.mode())
+	if s.refusal != nil {
+		close(s.refused)
+	}
+	return s.refusal != nil
+}
+
 // CheckAccess returns the error, if any, with which the server would refuse to serve its cluster.
 // loginRequired and hasUsers describe that cluster, and are ignored if the server would create it.
 // risk says what other machines could do because of AllowAnonymous. Call Check first.

@@ -79,6 +79,24 @@ func TestColdUpgradeKeepsHoldBelowFloor(t *testing.T) {
 	checkLevel(ctx, t, cluster, floorLevel-1)
 }
 
+func TestRefusalOfOpenClusterAllowsRollback(t *testing.T) {
+	exposed := filepath.Join(t.TempDir(), "coxswain")
+	script := "#!/bin/sh\nexec '%s/coxswain' \"$@\" --allow-anonymous=false --http-addr 0.0.0.0:0\n"
+	check(t, os.WriteFile(exposed, fmt.Appendf(nil, script, today(t)), 0o700))
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	cluster := startAtLevel(ctx, t, belowFloor, 1, floorLevel-1)
+	cluster.Use(0, exposed)
+	check(t, errors.Join(cluster.Stop(0), cluster.Run(0)))
+	status, err := cluster.Ended(ctx, 0)
+	if log := cluster.LogTail(0); err != nil || status != 1 || !strings.Contains(log, "--allow-anonymous") {
+		t.Fatalf("got exit status %d (%v), want 1 and a remedy in\n%s", status, err, log)
+	}
+	cluster.Use(0, releasedServer(t, belowFloor))
+	check(t, errors.Join(cluster.Run(0), cluster.WaitReady(ctx, 0)))
+	checkLevel(ctx, t, cluster, floorLevel-1)
+}
+
 // A rolling upgrade from an older release stops at the first server, and leaves its data alone.
 func TestRollingUpgradeFromOlderReleaseStops(t *testing.T) {
 	program, current := buildProgram(t, everyServer, "load"), filepath.Join(today(t), "coxswain")
