@@ -259,7 +259,7 @@ func TestWatchesShareBarrierAndSeeLaterPut(t *testing.T) {
 		follower, _ := others(c.Leader())
 		e := c.etcd(follower)
 		must(e.Put(c.ctx, "key", "before"))
-		c.Delay(delay, follower)
+		c.DelayPeers(delay)
 		stream, began := must(pb.NewWatchClient(e.ActiveConnection()).Watch(c.ctx)), time.Now()
 		for range watches {
 			must(0, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("key")}}}))

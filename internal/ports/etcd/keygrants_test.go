@@ -32,13 +32,13 @@ type keyGrantCluster struct {
 const keyGrantPassword = "the only password"
 
 // testKeyGrants runs test once on the shared keyspace and once in a namespace.
-func testKeyGrants(t *testing.T, test func(*testing.T, *keyGrantCluster)) {
+func testKeyGrants(t *testing.T, servers int, test func(*testing.T, *keyGrantCluster)) {
 	for _, namespace := range []string{"", "team"} {
 		t.Run("namespace="+namespace, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				super := filepath.Join(t.TempDir(), "super")
 				must(0, os.WriteFile(super, []byte("root:"+keyGrantPassword), 0o600))
-				c := &keyGrantCluster{cluster: start(t, 1, func(c *server.Config) { c.SuperUserFile = super }), t: t, root: keyspace.Root(namespace)}
+				c := &keyGrantCluster{cluster: start(t, servers, func(c *server.Config) { c.SuperUserFile = super }), t: t, root: keyspace.Root(namespace)}
 				c.admin = c.native("root")
 				must(0, admin.NamespacesOf(c.admin).Create(c.ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: "team"}}))
 				must(0, admin.Require(c.ctx, c.admin, true))
@@ -61,7 +61,7 @@ func (c *keyGrantCluster) user(name, lines string) *clientv3.Client {
 }
 
 func TestKeyGrantsConfineRequests(t *testing.T) {
-	testKeyGrants(t, func(t *testing.T, c *keyGrantCluster) {
+	testKeyGrants(t, 1, func(t *testing.T, c *keyGrantCluster) {
 		app := c.user("app", "cdrw %[1]s prefix=a.\ncdrw %[1]s key=one\nr %[1]s prefix=r\nr %[1]s prefix=s")
 		other, ctx := c.user("other", "cdrw %[1]s prefix="), c.ctx
 		must(app.Put(ctx, "a.first", "")) // also creates the keyspace
@@ -116,7 +116,7 @@ func TestKeyGrantsConfineRequests(t *testing.T) {
 }
 
 func TestKeyGrantsConfineLeasesAndLocks(t *testing.T) {
-	testKeyGrants(t, func(t *testing.T, c *keyGrantCluster) {
+	testKeyGrants(t, 1, func(t *testing.T, c *keyGrantCluster) {
 		app, other := c.user("app", "cdrw %[1]s prefix=a/\ncdrw %[1]s prefix=c/"), c.user("other", "cdrw %[1]s prefix=b/")
 		reader, everyone, ctx := c.user("reader", "r %[1]s prefix="), c.user("all", "cdrw %[1]s prefix="), c.ctx
 		ours, theirs := must(app.Grant(ctx, 60)).ID, must(other.Grant(ctx, 60)).ID
@@ -165,9 +165,9 @@ func TestKeyGrantsConfineLeasesAndLocks(t *testing.T) {
 }
 
 func TestDeniedRenewalSparesOtherLeasesOnItsStream(t *testing.T) {
-	testKeyGrants(t, func(t *testing.T, c *keyGrantCluster) {
+	testKeyGrants(t, 3, func(t *testing.T, c *keyGrantCluster) {
 		app, everyone, ctx := c.user("app", "cdrw %[1]s prefix=a/"), c.user("all", "cdrw %[1]s prefix="), c.ctx
-		c.Delay(time.Millisecond) // so that the renewals queue up
+		c.DelayPeers(time.Millisecond) // so that the renewals queue up behind a commit
 		var leases []clientv3.LeaseID
 		for range 9 {
 			leases = append(leases, must(app.Grant(ctx, 60)).ID)
@@ -189,7 +189,7 @@ func TestDeniedRenewalSparesOtherLeasesOnItsStream(t *testing.T) {
 }
 
 func TestKeyGrantsConfineNativeClients(t *testing.T) {
-	testKeyGrants(t, func(t *testing.T, c *keyGrantCluster) {
+	testKeyGrants(t, 1, func(t *testing.T, c *keyGrantCluster) {
 		c.user("app", "cdrw %[1]s prefix=a")
 		other, app, ctx, space := c.user("other", "cdrw %[1]s prefix=b"), c.native("app"), c.ctx, keyspace.At(c.root)
 		lease := must(other.Grant(ctx, 60)).ID

@@ -26,7 +26,7 @@ func TestCreatedResponseNamesTheCurrentHeader(t *testing.T) {
 func TestCreatedResponsePrecedesEveryEvent(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := start(t, 3)
-		c.Delay(time.Millisecond)
+		c.DelayPeers(time.Millisecond)
 		watcher, writer := c.etcd(0), c.etcd(1)
 		for i := range 20 {
 			must(writer.Put(c.ctx, "key", ""))
