@@ -121,7 +121,7 @@ bin/_js/installed:
 # Lints and type-checks workflows and shell, Java, Python, JavaScript and TypeScript sources.
 lint-scripts: clients bin/python/bin/pytest bin/_js/installed client/typescript/node_modules
 	$(GO) run $(ACTIONLINT) .github/workflows/*.yml
-	shellcheck .ci/run deploy/clients deploy/licenses deploy/manual deploy/release deploy/vulnerabilities deploy/debian/p* internal/test/engines/*.sh internal/test/engines/testdata/*.sh
+	shellcheck .ci/run deploy/clients deploy/licenses deploy/manual deploy/release deploy/vulnerabilities deploy/debian/p* internal/test/contract/programs/*.sh internal/test/engines/*.sh internal/test/engines/testdata/*.sh
 	javac -Xlint:all,-path -Werror -d bin/java -cp /usr/share/java/curator-recipes.jar:/usr/share/java/zookeeper.jar $$(git ls-files '*/interop/*.java')
 	bin/python/bin/ruff check --no-cache $(PYTHON_SOURCES) client/python
 	MYPYPATH=client/python bin/python/bin/mypy --cache-dir /dev/null --strict --ignore-missing-imports $(PYTHON_SOURCES)
@@ -182,7 +182,7 @@ race:
 	$(BUILD) -o bin/race/ ./cmd/cox
 	@# The suite kills its servers, so their exit status cannot report a race.
 	rm -f bin/race/report.*
-	GORACE=log_path=$(CURDIR)/bin/race/report $(TEST) -short ./internal/test/contract -args -contract.bin $(CURDIR)/bin/race
+	GORACE=log_path=$(CURDIR)/bin/race/report $(TEST) -short -skip TestClients ./internal/test/contract -args -contract.bin $(CURDIR)/bin/race
 	@! grep -rh --include='report.*' '' bin/race
 
 # The packages in which goroutines share the most state. make race covers all others.
@@ -201,8 +201,8 @@ race-some:
 test-long:
 	$(TEST) -timeout 20m $(or $(PACKAGES),./...)
 
-# Runs the short contract suite and a few simulation seeds.
-test-guarantees:
+# Runs the short contract suite, with the scenarios of every client, and a few simulation seeds.
+test-guarantees: clients
 	$(TEST) -short ./internal/test/contract
 	@$(MAKE) --no-print-directory simulate TESTS='Test(Log|Histories|CatchUp|Standby|Expiry|HalfFailures|LargeWrites)' RUNS=6 SEED=1 TWICE=0
 

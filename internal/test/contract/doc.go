@@ -8,6 +8,10 @@
 //
 // [Workload] drives the same clients at random and records a history, for package chaos.
 //
+// TestClients checks that the same call gives the same result in Go, blocking Python, asyncio,
+// TypeScript and cox, also with -short. Its scenarios and the declared differences are the table in
+// features_test.go, from which TestFeatureTable generates the one in docs/clients.md.
+//
 // To run the suite against prebuilt programs:
 //
 //	go test ./internal/test/contract -args -contract.bin DIR
