@@ -6,6 +6,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // A Barrier blocks processes until it is lifted.
@@ -29,7 +30,7 @@ type Barrier struct {
 // NewBarrier returns the barrier at /barriers/NAME, or at name if that starts with a slash. Its
 // parents need not exist. NewBarrier does not contact the service.
 func NewBarrier(c *client.Client, name string) *Barrier {
-	return &Barrier{c: c, path: pathOf(barriersRoot, name)}
+	return &Barrier{c: c, path: layout.PathOf(layout.BarriersRoot, name)}
 }
 
 // Raise raises the barrier if it is not already raised. It fails with ctx's cause or an error from

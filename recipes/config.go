@@ -79,7 +79,7 @@ func WithHistory[T any](n int) ConfigOption[T] {
 // NewConfig returns the config at /config/NAME, or at name if that starts with a slash. It need not
 // exist. NewConfig does not contact the service.
 func NewConfig[T any](c *client.Client, name string, options ...ConfigOption[T]) *Config[T] {
-	cf := &Config[T]{c: c, path: pathOf(layout.ConfigRoot, name), validate: func(T) error { return nil }}
+	cf := &Config[T]{c: c, path: layout.PathOf(layout.ConfigRoot, name), validate: func(T) error { return nil }}
 	for _, o := range options {
 		o(cf)
 	}

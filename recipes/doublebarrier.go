@@ -55,7 +55,7 @@ const barrierPrefix = layout.MemberPrefix
 // slash. It need not exist. NewDoubleBarrier does not contact the service. Because transactions are
 // limited to 1000 operations, n must be between 1 and 999.
 func NewDoubleBarrier(c *client.Client, name string, n int) *DoubleBarrier {
-	return &DoubleBarrier{c: c, path: pathOf(barriersRoot, name), n: n}
+	return &DoubleBarrier{c: c, path: layout.PathOf(layout.BarriersRoot, name), n: n}
 }
 
 // An Attendance represents a member inside a [DoubleBarrier]. Its Fence is the generation's zxid,

@@ -44,7 +44,7 @@ type Election struct {
 // NewElection returns the election at /elections/NAME, or at name if that starts with a slash. It
 // need not exist. NewElection does not contact the service.
 func NewElection(c *client.Client, name string) *Election {
-	return &Election{c: c, path: pathOf(layout.ElectionsRoot, name)}
+	return &Election{c: c, path: layout.PathOf(layout.ElectionsRoot, name)}
 }
 
 // Campaign blocks until the caller is elected, and publishes value (at most 1 MiB) in the

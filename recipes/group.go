@@ -41,7 +41,7 @@ const memberPrefix = layout.MemberPrefix
 // NewGroup returns the group at /groups/NAME, or at name if that starts with a slash. It need not
 // exist. NewGroup does not contact the service.
 func NewGroup(c *client.Client, name string) *Group {
-	return &Group{c: c, path: pathOf(groupsRoot, name)}
+	return &Group{c: c, path: layout.PathOf(layout.GroupsRoot, name)}
 }
 
 // A Member describes a process in a [Group].

@@ -56,7 +56,7 @@ func NewLock(c *client.Client, name string, options ...LockOption) *Lock {
 func NewMultiLock(c *client.Client, names []string, options ...LockOption) *Lock {
 	paths := make([]string, len(names))
 	for i, name := range names {
-		paths[i] = pathOf(layout.LocksRoot, name)
+		paths[i] = layout.PathOf(layout.LocksRoot, name)
 	}
 	l := &Lock{c: c, paths: slices.Compact(slices.Sorted(slices.Values(paths)))}
 	for _, o := range options {

@@ -72,7 +72,7 @@ type Step func(ctx context.Context, h *Hold) (result []byte, ops []client.Op, er
 // exist. NewOnce does not contact the service. Results are retained for remember, from 1 ms to 34
 // years on the service's clock.
 func NewOnce(c *client.Client, name string, remember time.Duration) *Once {
-	return &Once{c: c, path: pathOf(onceRoot, name), remember: remember}
+	return &Once{c: c, path: layout.PathOf(layout.OnceRoot, name), remember: remember}
 }
 
 // Do returns the retained result for key. If there is none, it runs step, stores and returns the

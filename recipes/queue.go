@@ -88,7 +88,7 @@ var ErrEmpty = errors.New("no item to take")
 // NewQueue returns the queue at /queues/NAME, or at name if that starts with a slash. It need not
 // exist. NewQueue does not contact the service.
 func NewQueue(c *client.Client, name string) *Queue {
-	return &Queue{c: c, path: pathOf(layout.QueuesRoot, name)}
+	return &Queue{c: c, path: layout.PathOf(layout.QueuesRoot, name)}
 }
 
 // Through returns a view of q whose Cancel, Move, Requeue, Pause, Resume, Schedule and Unschedule

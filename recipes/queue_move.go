@@ -21,7 +21,7 @@ import (
 // item's ACL has digest entries that the caller may not read.
 func (d *Delivery) Move(ctx context.Context, to string) (string, error) {
 	d.triedToEnd.Store(true)
-	to = pathOf(layout.QueuesRoot, to)
+	to = layout.PathOf(layout.QueuesRoot, to)
 	if err := d.queue.checkTarget("move", to); err != nil {
 		return "", err
 	}
@@ -40,7 +40,7 @@ func (d *Delivery) Move(ctx context.Context, to string) (string, error) {
 // in its new queue. The item keeps its remaining delay, as measured by the local clock. See
 // [Queue.Cancel] for the format of id and the errors.
 func (q *Queue) Move(ctx context.Context, id, to string) (string, error) {
-	to = pathOf(layout.QueuesRoot, to)
+	to = layout.PathOf(layout.QueuesRoot, to)
 	if err := q.checkTarget("move", to); err != nil {
 		return "", err
 	}

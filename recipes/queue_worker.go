@@ -100,7 +100,7 @@ func (o WorkerOptions) policy(q *Queue) (queueitem.Policy, error) {
 // use an attempt. It survives outages and session renewal. A running job does not keep the client
 // from renewing its session, but a lock that its handler holds does; see [client.Config.Renew].
 func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Delivery) error, options WorkerOptions) error {
-	options.FailedQueue = pathOf(layout.QueuesRoot, options.FailedQueue)
+	options.FailedQueue = layout.PathOf(layout.QueuesRoot, options.FailedQueue)
 	policy, err := options.policy(q)
 	if err != nil {
 		return err

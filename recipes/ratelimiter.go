@@ -111,7 +111,7 @@ func (r *tokenRequest) finish(err error) {
 // burst must be positive. Share one RateLimiter per path within a process, so that its calls share
 // writes and reservations.
 func NewRateLimiter(c *client.Client, name string, rate float64, burst int) *RateLimiter {
-	node := atomicNode{c: c, path: pathOf(layout.LimitersRoot, name)}
+	node := atomicNode{c: c, path: layout.PathOf(layout.LimitersRoot, name)}
 	full := fullBucket(rate, burst)
 	l := &RateLimiter{node: node, new: full, wake: make(chan struct{}, 1)}
 	l.reserver = newReserver(node, full, l.checkLimit)

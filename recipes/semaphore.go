@@ -74,7 +74,7 @@ func (e *PermitsError) Error() string {
 // It need not exist. NewSemaphore does not contact the service. permits must be positive, or 0 to
 // use the limit that [Semaphore.SetPermits] stored.
 func NewSemaphore(c *client.Client, name string, permits int) *Semaphore {
-	s := &Semaphore{c: c, path: pathOf(layout.SemaphoresRoot, name)}
+	s := &Semaphore{c: c, path: layout.PathOf(layout.SemaphoresRoot, name)}
 	s.permits.Store(int64(permits))
 	return s
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/internal/frontend/namespace"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/pool"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 )
 
@@ -203,16 +204,12 @@ func (r *request) named(what, root string) (string, error) {
 	return namedPath(what, root, r.PathValue("name"))
 }
 
-// namedPath resolves the name of a recipe, such as a lock. A name that starts with a slash is a path,
-// as in cox. Any other is relative to root.
+// namedPath is [layout.PathOf] for a name that the caller must give.
 func namedPath(what, root, name string) (string, error) {
-	switch {
-	case name == "" || name == "/":
+	if name == "" || name == "/" {
 		return "", problem.BadRequest("the %s has no name: /v1%s/NAME", what, root)
-	case strings.HasPrefix(name, "/"):
-		return name, nil
 	}
-	return root + "/" + name, nil
+	return layout.PathOf(root, name), nil
 }
 
 // freshness returns the read options for the level and at_least parameters, plus one that records

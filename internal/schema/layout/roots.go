@@ -1,6 +1,8 @@
 package layout
 
-// Parent nodes of the recipes that cox, HTTP and DNS address by name.
+import "strings"
+
+// Parent nodes of the recipes that clients address by name.
 const (
 	LocksRoot      = "/locks"
 	ElectionsRoot  = "/elections"
@@ -9,7 +11,19 @@ const (
 	QueuesRoot     = "/queues"
 	LimitersRoot   = "/limiters"
 	ConfigRoot     = "/config"
+	BarriersRoot   = "/barriers"
+	GroupsRoot     = "/groups"
+	OnceRoot       = "/once"
 )
+
+// PathOf resolves the name of a recipe, for every client. A name that starts with a slash is a path,
+// and any other is relative to root. An empty name stays empty.
+func PathOf(root, name string) string {
+	if name == "" || strings.HasPrefix(name, "/") {
+		return name
+	}
+	return root + "/" + name
+}
 
 // These are names of nodes within recipes. Servers use them to recognize work in progress.
 const (

@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -62,7 +63,7 @@ func (r *BarrierRecord) PrintText(o *render.Output) {
 
 // onBarrier returns the run function of a subcommand. The context that do receives ends with --wait.
 func onBarrier(action string, do func(c *command.Call, ctx context.Context, cl *client.Client, path string) error) func(*command.Call) error {
-	return Under("/barriers", func(c *command.Call, path string) error {
+	return Under(layout.BarriersRoot, func(c *command.Call, path string) error {
 		ctx, cancel, err := WaitContext(c)
 		if err != nil {
 			return err

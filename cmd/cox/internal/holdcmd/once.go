@@ -12,13 +12,11 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-const (
-	onceRoot        = "/once"
-	onceKeepDefault = 7 * 24 * time.Hour
-)
+const onceKeepDefault = 7 * 24 * time.Hour
 
 func OnceVerb() *command.Verb {
 	return &command.Verb{
@@ -54,7 +52,7 @@ Elsewhere:
 }
 
 func runOnce(c *command.Call) error {
-	path, pathErr := c.PathOf(c.Args[0], onceRoot)
+	path, pathErr := c.PathOf(c.Args[0], layout.OnceRoot)
 	keep, ok, keepErr := c.Duration("keep")
 	if !ok {
 		keep = onceKeepDefault

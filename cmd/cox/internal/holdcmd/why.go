@@ -124,7 +124,7 @@ func orEtcdLock(c *command.Call, ctx context.Context, cl *client.Client, name st
 }
 
 // recipeParents lists the nodes under which the why command looks for a relative name.
-var recipeParents = []string{layout.LocksRoot, layout.SemaphoresRoot, layout.ElectionsRoot, "/barriers", "/groups", layout.ServicesRoot, layout.ConfigRoot}
+var recipeParents = []string{layout.LocksRoot, layout.SemaphoresRoot, layout.ElectionsRoot, layout.BarriersRoot, layout.GroupsRoot, layout.ServicesRoot, layout.ConfigRoot}
 
 // findPath resolves a NAME argument. A name without a leading slash must exist under exactly one of
 // recipeParents. If it exists under none, findPath returns "".

@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // Command is a command's arguments and options as they were given.
@@ -183,10 +184,7 @@ func (c *Command) Stale() bool { return strings.EqualFold(c.Values[level.Long], 
 
 // PathOf resolves a NAME argument. A name without a leading slash is relative to parent.
 func (c *Command) PathOf(name, parent string) (string, error) {
-	full := name
-	if !strings.HasPrefix(name, "/") {
-		full = parent + "/" + name
-	}
+	full := layout.PathOf(parent, name)
 	if full == "/" || path.Clean(full) != full {
 		return "", c.Misuse("NAME is a path such as /app/x, or x for %s/x, not %q", parent, name)
 	}

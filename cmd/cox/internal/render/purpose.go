@@ -75,7 +75,7 @@ func describePurpose(e recipes.Explanation) string {
 func describePlainNode(e recipes.Explanation) string {
 	childless := e.Stat.NumChildren == 0
 	switch parent := nodepath.Parent(e.Path); {
-	case parent == "/barriers" && childless && e.Stat.DataLength == 0:
+	case parent == layout.BarriersRoot && childless && e.Stat.DataLength == 0:
 		return "a barrier, raised (barrier lift releases its waiters)"
 	case parent == "/semaphores" && e.Permits > 0:
 		return fmt.Sprintf("a semaphore, 0 of %s taken", Count(int64(e.Permits), "permit"))

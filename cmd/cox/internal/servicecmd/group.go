@@ -8,10 +8,9 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
-
-const groupsRoot = "/groups"
 
 func GroupVerb() *command.Verb {
 	return &command.Verb{
@@ -35,15 +34,15 @@ and the program keeps running. The program is terminated only if the member's no
 receives COXSWAIN_MEMBER and COXSWAIN_SERVERS in its environment.
 
   cox group join web host-7 '{"port":8080}' -- ./server`,
-			Run: holdcmd.Under(groupsRoot, joinGroup),
+			Run: holdcmd.Under(layout.GroupsRoot, joinGroup),
 		}, {
 			Syntax:  parse.Syntax{Name: "list", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
 			Summary: "print the members",
-			Run:     holdcmd.Under(groupsRoot, listMembers), ReadOnly: command.Always,
+			Run:     holdcmd.Under(layout.GroupsRoot, listMembers), ReadOnly: command.Always,
 		}, {
 			Syntax:  parse.Syntax{Name: "watch", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
 			Summary: "print the members, and their changes until Ctrl-C",
-			Run:     holdcmd.Under(groupsRoot, watchMembers),
+			Run:     holdcmd.Under(layout.GroupsRoot, watchMembers),
 		}},
 	}
 }
