@@ -118,7 +118,9 @@ func Provisional() CreateOption {
 }
 
 // IfAbsent makes creating an existing node a no-op that returns its stat, leaving its data, kind
-// and owner unchanged. [Existed] distinguishes the cases. It cannot be combined with Sequential.
+// and owner unchanged. As an exception, a persistent create makes a container persistent if it was
+// created as a missing parent, since feature level 17. [Existed] distinguishes the cases. IfAbsent
+// cannot be combined with Sequential.
 func IfAbsent() CreateOption { return flagged(znode.CreateIfAbsent) }
 
 // Existed makes a successful create store in *existed whether the node already existed, which is

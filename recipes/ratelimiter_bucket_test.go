@@ -93,6 +93,10 @@ func TestRateLimiterNamesNest(t *testing.T) {
 				}
 			}
 		}
+		time.Sleep(90 * time.Second)
+		if _, exists, err := c.Exists(ctx, "/limiters/acme"); exists || err != nil {
+			t.Errorf("the outer limiter has stored its limit: %v", err)
+		}
 	})
 }
 

@@ -51,6 +51,9 @@ func (t *Tree) create(txn Txn, op *Op, changes []Change) (Result, []Change, *Err
 			if err := permit(txn.Caller, access.Read, n); err != nil {
 				return Result{}, nil, err
 			}
+			if txn.Keeps(op, n) {
+				n = t.addRole(n, roleKept)
+			}
 			return existed(n), changes, nil
 		}
 		return fail(CodeNodeExists, path, taken)

@@ -16,7 +16,8 @@ func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Ch
 	stored := tokenbucket.Node{Data: n.Data(), MtimeMS: n.mtimeMS, NeverYields: txn.Rules.Has(feature.OnlyRefills)}
 	stored.OlderWaiter = !stored.NeverYields && t.hasOlderWaiter(n)
 	stored.Forgives = txn.Rules.Has(feature.Reschedules)
-	stored.Provisional = txn.Rules.Has(feature.Provisional) && n.followsCallers()
+	stored.Vacant = txn.Rules.Has(feature.NestedBuckets) && n.isPlainParent() && n.data.len() == 0
+	stored.Provisional = stored.Vacant || txn.Rules.Has(feature.Provisional) && n.followsCallers()
 	refilled, count, err := tokenbucket.Apply(stored, op.Data, now)
 	if err != nil {
 		code := CodeBadArguments

@@ -10,7 +10,7 @@ import (
 //
 //	Role      Deleted
 //	explicit  at once, as in ZooKeeper
-//	parent    at once, unless it has data or an ACL that someone has set
+//	parent    at once, unless it has data or an ACL that someone has set, or see [Txn.Keeps]
 //	          (the initial data of a provisional node does not count)
 //	queue     when its space is needed, unless it is permanent or has a consumer; see [Tree.IsSpare]
 //
@@ -26,9 +26,9 @@ const (
 	roleZooKeeper                    // a ZooKeeper client created it or watched its children
 	roleProvisional                  // a parent whose data nobody has set; see [Node.isProvisional]
 	roleStandIn                      // level 15 would have created a persistent node; see [Node.Mirrored]
-	roleKazoo                        // a kazoo lock has queued in it, and would fail for good if it were deleted
+	roleKept                         // a kazoo lock, which would fail for good without it, has queued in it; or see [Txn.Keeps]
 
-	roleAll = roleKazoo<<1 - 1
+	roleAll = roleKept<<1 - 1
 )
 
 func (n *Node) hasRole(flags Role) bool { return n.rare().role&flags != 0 }
@@ -41,13 +41,13 @@ func (n *Node) HasSettings() bool {
 	return n.data.len() > 0 || n.acl() != nil || n.rare().aversion > 0
 }
 
-// isKept reports whether n is a container that must stay because of its data, its ACL or kazoo.
+// isKept reports whether n is a container that must stay because of its data, its ACL or its role.
 //
 // The ACL with which a parent was created does not count, or every protected lock would leave a
 // node. A queue's does, because the producer that recreates the queue may be another user.
 func (n *Node) isKept() bool {
 	switch {
-	case n.hasRole(roleKazoo):
+	case n.hasRole(roleKept):
 		return true
 	case n.IsQueue():
 		return n.HasSettings()
@@ -55,6 +55,18 @@ func (n *Node) isKept() bool {
 	hasData := n.data.len() > 0 && !n.hasRole(roleProvisional)
 	return n.hasRole(roleParent) && (hasData || n.acl() != nil && n.hasRole(roleACLSet))
 }
+
+// Keeps reports whether op turns the existing node n, a container that was created as a missing
+// parent, into one that stays. op asks for a persistent node there, and would otherwise succeed
+// only for the node to vanish later. Such a create changes n without reporting a [Change].
+func (txn *Txn) Keeps(op *Op, n *Node) bool {
+	asks := op.Kind == OpCreate && op.Flags&CreateIfAbsent != 0 && op.Mode == ModePersistent && !op.Provisional
+	return asks && txn.Rules.Has(feature.KeptParents) && n.isPlainParent() && !n.hasRole(roleKept) &&
+		(txn.Veto == nil || !txn.Veto.IsReadOnly(op.Path))
+}
+
+// isPlainParent reports whether n was created as a missing parent, and has held no queue items.
+func (n *Node) isPlainParent() bool { return n.hasRole(roleParent) && !n.IsQueue() }
 
 // roleOf returns the role of a node that txn creates. A container is explicit or a parent.
 func (txn *Txn) roleOf(kind Kind, origin Role) Role {

@@ -71,6 +71,8 @@ type Txn struct {
 		// MayRelease reports whether n, an ephemeral node or a lease that owns nodes, can be deleted
 		// without a call of Veto.
 		MayRelease(n *Node) bool
+		// IsReadOnly reports whether path is in a subtree that must not change.
+		IsReadOnly(path string) bool
 	}
 }
 
@@ -177,8 +179,8 @@ const (
 	CreateParents CreateFlags = 1 << iota
 	// CreateContainers creates missing parents as containers.
 	CreateContainers
-	// CreateIfAbsent makes the create succeed, without effect, if the node exists; see
-	// Result.Existed. It cannot be combined with a sequential mode.
+	// CreateIfAbsent makes the create succeed if the node exists; see Result.Existed. It then has no
+	// effect, except for [Txn.Keeps]. It cannot be combined with a sequential mode.
 	CreateIfAbsent
 	// CreateKeyed announces Op.Key, so that a cluster below feature level 16 rejects the create
 	// instead of ignoring the key.

@@ -59,6 +59,9 @@ func (w directWriter) Veto(path string) *znode.Error {
 	return s.readOnlyError(m, path, m.ReadOnlyDetail())
 }
 
+// IsReadOnly implements [znode.Txn].Veto.
+func (w directWriter) IsReadOnly(path string) bool { return w.state.readOnlyAt(path) != nil }
+
 func definesNamespace(op znode.Op) bool { return nodepath.Parent(op.Path) == access.NamespaceRoot }
 
 // readOnlyError returns the error for a write that is rejected because m's subtree is read-only. A

@@ -114,12 +114,17 @@ type Node struct {
 	NeverYields bool // the cluster refills the bucket even if older clients have used it recently
 	Forgives    bool // [Forgive] is a valid request
 	Provisional bool // no limit is stored, so the bucket follows [WithLimit]
+	Vacant      bool // the node is empty, and [WithLimit] may start a full bucket in it
 }
 
 // Apply refills the bucket in n and runs request on it. It returns the bucket to store, and the
 // request's count.
 func Apply(n Node, request []byte, now Time) (b Bucket, count int64, err error) {
 	b, valid := Parse(n.Data)
+	action, args := decodeRequest(request)
+	if rate, burst, given := callerLimit(args); n.Vacant && action == actionReserve && given {
+		b, valid = Bucket{Rate: rate, Burst: burst, Level: float64(burst), DrawsMS: 1}, true
+	}
 	// Check whether older clients have used the bucket recently. DrawsMS normally says when, but
 	// clients before 0.7.0 drop it when they write. If it is missing, the node's mtime is therefore
 	// the time of such a client's latest write.
@@ -135,7 +140,6 @@ func Apply(n Node, request []byte, now Time) (b Bucket, count int64, err error) 
 	b.refill(now, n.MtimeMS)
 	b.dropExpired()
 
-	action, args := decodeRequest(request)
 	switch {
 	case action == actionReserve && n.OlderWaiter:
 		b.yield(now)
@@ -195,14 +199,20 @@ func (b *Bucket) setLimit(rate float64, burst int64) error {
 	return nil
 }
 
+// callerLimit returns the limit that [WithLimit] has appended to args, and whether there is one.
+func callerLimit(args []int64) (rate float64, burst int64, given bool) {
+	if len(args) < 4 || args[len(args)-4] != 0 {
+		return 0, 0, false
+	}
+	rate, burst = math.Float64frombits(uint64(args[len(args)-2])), args[len(args)-1]
+	return rate, burst, isLimit(rate, burst)
+}
+
 // followCaller adopts the limit that [WithLimit] has appended to args, if any. It keeps a lower rate
 // that another caller still uses, so that the rate does not alternate during a rolling deployment.
 func (b *Bucket) followCaller(args []int64, now Time) {
-	if len(args) < 4 || args[len(args)-4] != 0 {
-		return
-	}
-	rate, burst := math.Float64frombits(uint64(args[len(args)-2])), args[len(args)-1]
-	if !isLimit(rate, burst) {
+	rate, burst, given := callerLimit(args)
+	if !given {
 		return
 	}
 	b.Burst, b.Level = burst, min(b.Level, float64(burst))

@@ -32,23 +32,27 @@ func TestRoleDecidesRemoval(t *testing.T) {
 	explicit := znode.Op{Kind: znode.OpCreate, Path: "/c", Mode: znode.ModeContainer, Data: []byte("mine")}
 	imported := explicit
 	imported.Provisional = true
+	ifAbsent := znode.Op{Kind: znode.OpCreate, Path: "/c", Flags: znode.CreateIfAbsent}
 	touch := znode.Op{Kind: znode.OpCreate, Path: "/c/child", Mode: znode.ModePersistentTTL, TTLMS: 60_000}
 	move := func(from, to string) znode.Op { return znode.Op{Kind: znode.OpMoveTree, Path: from, To: to} }
 	for name, test := range map[string]struct {
-		ops   []znode.Op
-		stays bool
-		doubt bool // level 15 does not record enough to decide, so the raise keeps the node
+		ops    []znode.Op
+		stays  bool
+		doubt  bool // level 15 does not record enough to decide, so the raise keeps the node
+		recent bool // it stays only if the operations ran at level 17
 	}{
-		"bare parent":            {ops: []znode.Op{child}},
-		"parent with data":       {ops: []znode.Op{child, set("/c", "x")}, stays: true},
-		"parent with data again": {ops: []znode.Op{child, set("/c", "x"), set("/c", "")}},
-		"parent with an ACL":     {ops: []znode.Op{child, setACL("/c", readOnly)}, stays: true},
-		"protected parent":       {ops: []znode.Op{protected}},
-		"imported":               {ops: []znode.Op{imported, child}},
-		"imported and updated":   {ops: []znode.Op{imported, child, set("/c", "x")}, stays: true},
-		"explicit":               {ops: []znode.Op{explicit, child}},
-		"explicit and updated":   {ops: []znode.Op{explicit, child, set("/c", "x")}, doubt: true},
-		"PersistentTtlNode":      {ops: []znode.Op{explicit, touch, set("/c", "x")}},
+		"bare parent":                {ops: []znode.Op{child}},
+		"parent with data":           {ops: []znode.Op{child, set("/c", "x")}, stays: true},
+		"parent with data again":     {ops: []znode.Op{child, set("/c", "x"), set("/c", "")}},
+		"parent with an ACL":         {ops: []znode.Op{child, setACL("/c", readOnly)}, stays: true},
+		"parent created if absent":   {ops: []znode.Op{child, ifAbsent}, stays: true, recent: true},
+		"explicit created if absent": {ops: []znode.Op{explicit, child, ifAbsent}},
+		"protected parent":           {ops: []znode.Op{protected}},
+		"imported":                   {ops: []znode.Op{imported, child}},
+		"imported and updated":       {ops: []znode.Op{imported, child, set("/c", "x")}, stays: true},
+		"explicit":                   {ops: []znode.Op{explicit, child}},
+		"explicit and updated":       {ops: []znode.Op{explicit, child, set("/c", "x")}, doubt: true},
+		"PersistentTtlNode":          {ops: []znode.Op{explicit, touch, set("/c", "x")}},
 	} {
 		for event, happen := range map[string]func(*site) *site{
 			"nothing":  func(s *site) *site { return s },
@@ -72,7 +76,7 @@ func TestRoleDecidesRemoval(t *testing.T) {
 			s := newSite(t, level)
 			s.must(s.multi(0, test.ops...))
 			s = happen(s)
-			want := test.stays || test.doubt && event == "raise"
+			want := test.stays && !(test.recent && event == "raise") || test.doubt && event == "raise"
 			if got := s.st.Tree().Get("/c").Stat().Kind; (got == znode.Persistent) != want {
 				t.Errorf("%s, after %s: the kind is %v", name, event, got)
 			}

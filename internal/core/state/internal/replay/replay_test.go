@@ -38,6 +38,7 @@ var scenarios = []struct {
 	{"job-records", jobRecords, since(16)},
 	{"raises", raises, since(16)},
 	{"buckets", buckets, since(13)},
+	{"parents", parents, since(16)},
 	{"records", records, since(2)},
 	{"acls", acls, since(2)},
 	{"permissions", permissions, since(3)},
