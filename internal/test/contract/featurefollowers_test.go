@@ -33,13 +33,29 @@ func catchesUp(t *trial, command, path string, change func()) string {
 	p := t.start()
 	p.send("& " + command)
 	p.await(`\bold\b`)
-	t.hide(path)
+	if t.outage == nil {
+		t.hide(path)
+	} else {
+		repair := t.outage.silent()
+		t.hide(path)
+		t.eventually("the event to be lost", t.outage.swallowed.Load)
+		repair()
+	}
 	if p.next(rejection) == "ended" {
 		return "ended"
 	}
 	change()
 	t.setACL(path, readable)
 	return p.next(`\bnew\b`)
+}
+
+// duringOutage returns a variant of a scenario in which the node is hidden during an outage. The
+// server then rejects the new watch, rather than reporting the error on the open one.
+func duringOutage(scenario func(*trial) string) func(*trial) string {
+	return func(t *trial) string {
+		t.outage = t.throughLink()
+		return scenario(t)
+	}
 }
 
 func unreadableCache(t *trial) string {

@@ -139,6 +139,14 @@ var features = []feature{
 		name: "unreadable-config", text: "A configuration watch catches up after it was unreadable",
 		run: unreadableConfig, want: "new",
 	},
+	{
+		name: "reconnect-service", text: "Discovery catches up after it was rejected on reconnecting",
+		run: duringOutage(unreadableService), want: "new",
+	},
+	{
+		name: "reconnect-config", text: "A configuration watch catches up after it was rejected on reconnecting",
+		run: duringOutage(unreadableConfig), want: "new",
+	},
 }
 
 const (

@@ -21,6 +21,7 @@ type trial struct {
 	name    string
 	command []string
 	env     map[string]string
+	outage  *link // set by duringOutage
 }
 
 func newTrial(t *testing.T, command []string) *trial {
