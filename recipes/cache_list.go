@@ -24,8 +24,8 @@ const (
 
 // listUntilComplete lists the tree, publishes it, and applies the events received in the meantime.
 // It starts over if the watch overflowed, the service compacted its history, or the session was
-// renewed, and after the first load also if the service rejects a request. Retries back off, because
-// the tree may be changing faster than it can be listed.
+// renewed, and after the first load also if the service rejects a request. Retries back off,
+// because the tree may be changing faster than it can be listed.
 func (f *follower) listUntilComplete(ctx context.Context) error {
 	var failures retrylog.Streak
 	for pause := relistPause; ; pause = min(2*pause, relistPauseMax) {

@@ -58,8 +58,8 @@
 // A hold or queue position belongs to the session that acquired it. When the session expires, the
 // hold's context is canceled with cause [client.ErrSessionExpired], and blocked calls fail with
 // that error. The client then terminates, unless [client.Config].Renew is set. A session without
-// holds or queue positions, other than those of [Queue.Consume], is renewed by default. A new session
-// restores [Group] memberships, [Registry] instances, caches and watches, but not holds.
+// holds or queue positions, other than those of [Queue.Consume], is renewed by default. A new
+// session restores [Group] memberships, [Registry] instances, caches and watches, but not holds.
 //
 // [client.Client.Export] transfers a session and its nodes to another process. The successor adopts
 // a lock with [Lock.Resume], and a membership or instance by reusing its name. Let blocked calls

@@ -50,8 +50,8 @@ func readBucket(ctx context.Context, x atomicNode, level client.ReadOption) (con
 }
 
 // adoptBucket prepares a node in which the cluster has rejected a request. An empty node gets the
-// bucket full. A bucket that was stored for clients to refill, as they did before 0.9.0, becomes one
-// that the cluster refills, and keeps its limit and tokens. If the node changes meanwhile,
+// bucket full. A bucket that was stored for clients to refill, as they did before 0.9.0, becomes
+// one that the cluster refills, and keeps its limit and tokens. If the node changes meanwhile,
 // adoptBucket writes nothing, and the caller's next request shows whether to call it again.
 func adoptBucket(ctx context.Context, x atomicNode, full tokenbucket.Bucket) error {
 	now, err := readBucket(ctx, x, linearizable)

@@ -15,9 +15,9 @@ type nodeWatch struct {
 	events *client.PersistentWatch
 }
 
-// readAfterEvents calls read with the latest event of each burst. The server applies a change before
-// it sends the event, so the read after the last event sees the last change. A failed read is
-// retried after a delay, because the client may be renewing its session or the service may be
+// readAfterEvents calls read with the latest event of each burst. The server applies a change
+// before it sends the event, so the read after the last event sees the last change. A failed read
+// is retried after a delay, because the client may be renewing its session or the service may be
 // rejecting requests temporarily. So is a watch that a server rejects on reconnect. Each rejection
 // is passed to rejected.
 //

@@ -69,8 +69,9 @@ func (q *queue) withdraw(cl *Call) {
 	q.remove(func(w *Call) bool { return w == cl })
 }
 
-// RevokedPath is the path in the transaction that replaces an abandoned write. It is invalid, so the
-// service rejects that transaction with [wire.CodeBadArguments], whatever the caller's permissions.
+// RevokedPath is the path in the transaction that replaces an abandoned write. It is invalid, so
+// the service rejects that transaction with [wire.CodeBadArguments], whatever the caller's
+// permissions.
 const RevokedPath = "revoked"
 
 // revoke makes the session send a rejected transaction in place of an abandoned write. The write
