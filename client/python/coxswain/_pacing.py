@@ -16,7 +16,10 @@ RECHECK = 0.005  # seconds between a paused handler's looks at the session
 
 @types.coroutine
 def paced(work: Awaitable[object], session: Session) -> Generator[Any, Any]:
-    """Await work, but before it resumes, wait for a renewal that other handlers have held up."""
+    """Await work, but wait for a renewal before it resumes if its job would otherwise be at risk.
+
+    Its own timeouts keep running meanwhile, so it must not be paused for any lesser reason.
+    """
 
     async def run() -> None:
         await work

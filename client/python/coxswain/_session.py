@@ -20,7 +20,7 @@ from ._transport import Request, Transport
 from ._values import Json
 
 VALID_SHARE = 7 / 8  # of the TTL; the rest allows for clock drift
-BLOCKING_SHARE = 0.01  # of the TTL, for which handlers may run ahead of an overdue renewal
+RENEWAL_SHARE = 1 / 8  # of the TTL, which blocking handlers must leave for a renewal
 WATCH_DELAY = 0.25  # before new holds are watched, so that short ones cost no request
 CHECK_INTERVAL = 1.0  # for the nodes that await_deletion is given
 HOLDS_PER_POLL = 500  # few enough for the server to check within a fraction of a second
@@ -109,8 +109,8 @@ class Session:
         self.has_ephemerals = False  # the program has asked for an ephemeral node
         self.ended = asyncio.Event()
         self._renewed = renewed  # when the last confirmed renewal was sent
-        self._blocking = 0.0  # seconds for which handlers have run while a renewal was overdue
-        self._starved_at = -math.inf  # when that last became too long
+        self._longest_step = 0.0  # seconds for which a handler has run without awaiting
+        self._longest_step_at = -math.inf
         self._unwatched: set[Grant] = set()
         self._checked: set[Grant] = set()
         self._needs_poll = asyncio.Event()
@@ -136,15 +136,18 @@ class Session:
 
     def note_blocking(self, seconds: float) -> None:
         """Record that a handler has just occupied the loop."""
-        self._blocking = self._blocking + seconds if self.overdue else 0
-        if self._blocking >= self.ttl * BLOCKING_SHARE:
-            self._blocking, self._starved_at = 0, now()
+        if seconds >= self._longest_step or self._longest_step_at < self._renewed:
+            self._longest_step, self._longest_step_at = seconds, now()
 
     @property
     def starved(self) -> bool:
-        """Whether handlers have held up a renewal that can still succeed."""
-        connected = self.transport.states.current == "connected"
-        return self._renewed < self._starved_at and connected and self.overdue and self.remaining() > 0
+        """Whether another step as long as the longest since the last renewal could lose the holds."""
+        return (
+            self._longest_step_at > self._renewed
+            and 0 < self.remaining() < self._longest_step + self.ttl * RENEWAL_SHARE
+            and self.overdue
+            and self.transport.states.current == "connected"
+        )
 
     async def catch_up(self) -> None:
         """Return once a renewal has been confirmed or has failed."""

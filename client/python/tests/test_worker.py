@@ -15,6 +15,7 @@ from unittest import mock
 
 import pytest
 from conftest import Cluster, in_loop
+from relay import relay
 
 import coxswain
 from coxswain import Client, aio
@@ -385,6 +386,33 @@ async def test_handlers_that_resume_together_keep_their_jobs(cluster: Cluster) -
         await client.consume("resuming", handle, concurrency=jobs, stop=stop)
         assert valid == [True] * jobs
         assert await client.queue_length("resuming") == 0
+
+
+@in_loop
+async def test_late_renewal_does_not_pause_handlers(cluster: Cluster) -> None:
+    async def gate(message: bytes) -> bool:
+        if message.startswith(b"PUT /v1/session?") and b"holds" not in message:
+            renewing.set()
+            await stop.wait()
+        return True
+
+    def compute() -> None:
+        time.sleep(0.01)
+
+    async def handle(job: aio.Item) -> None:
+        await renewing.wait()
+        for _ in range(15):
+            compute()
+            await asyncio.sleep(0)
+            states.add(client.state if job.valid else "lost")
+        stop.set()
+
+    stop, renewing = asyncio.Event(), asyncio.Event()
+    states: set[str] = set()
+    async with relay(cluster.addresses[0], gate) as address, aio.Client(address) as client:
+        await client.enqueue("unpaused", "")
+        await client.consume("unpaused", handle, stop=stop)
+    assert states == {"connected"}
 
 
 def test_handler_that_catches_a_refused_release_keeps_its_job(client: Client) -> None:
