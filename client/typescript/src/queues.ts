@@ -74,18 +74,20 @@ export function jobErrorsOf({ errors = [] }: Json): JobError[] {
  */
 export function errorText(error: unknown): string {
   const messages: string[] = [];
-  do {
-    if (error instanceof Error) messages.push(`${error.name}: ${error.message}`);
-    else messages.push(typeof error === "string" ? error : inspect(error));
-    error = causeOf(error);
-  } while (error !== undefined && messages.length <= causesMax);
+  for (const next = [error]; next.length > 0 && messages.length <= causesMax; ) {
+    const each = next.shift();
+    if (each instanceof Error) messages.push(`${each.name}: ${each.message}`);
+    else messages.push(typeof each === "string" ? each : inspect(each));
+    next.push(...causesOf(each));
+  }
   return Buffer.from(messages.join("; caused by ")).toString("utf8", 0, errorBytesMax);
 }
 
 /** An AggregateError, as from a host with several addresses, may have no message of its own. */
-function causeOf(error: unknown): unknown {
-  if (!(error instanceof Error)) return undefined;
-  return (error instanceof AggregateError ? error.errors?.[0] : undefined) ?? error.cause;
+function causesOf(error: unknown): unknown[] {
+  if (!(error instanceof Error)) return [];
+  const parts = error instanceof AggregateError && Array.isArray(error.errors) ? error.errors.slice(0, causesMax) : [];
+  return error.cause === undefined ? parts : [error.cause, ...parts];
 }
 
 /** @internal */

@@ -132,14 +132,14 @@ test("allow gives up after its timeout", async () => {
   await assert.rejects(client.limiter("silent", 1, 1).allow({ timeoutMs: 50 }), { name: "UnavailableError", message: /gave up waiting/ });
 });
 
-test("a job's error includes the cause inside an AggregateError", async () => {
+test("a job's error includes the causes inside an AggregateError", async () => {
   await using client = connect();
   const stopping = new AbortController();
   await client.enqueue("aggregate", "");
-  const handle = () => (stopping.abort(), Promise.any([Promise.reject(new Error("refused"))]));
+  const handle = () => (stopping.abort(), Promise.any(["refused", "unreachable"].map((text) => Promise.reject(new Error(text)))));
   await client.consume("aggregate", handle, { maxAttempts: 1, stop: stopping.signal });
   const [job] = await client.failedJobs("aggregate");
-  assert.match(job!.errors[0]!.error, /^AggregateError.*; caused by Error: refused$/);
+  assert.match(job!.errors[0]!.error, /^AggregateError.*; caused by Error: refused; caused by Error: unreachable$/);
 });
 
 test("close ends a wait for tokens", async () => {
