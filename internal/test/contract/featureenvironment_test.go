@@ -2,6 +2,7 @@ package contract
 
 import (
 	"os"
+	"regexp"
 	"strings"
 )
 
@@ -19,6 +20,8 @@ func writeWith(variables ...string) func(*trial) string {
 	}
 }
 
+var denied = regexp.MustCompile("NoAuth|no permission")
+
 func whereWriteLands(p *program) string {
 	result := p.try("create /$N x")
 	_, atRoot, err := operator.Exists(p.ctx, p.expand("/$N"))
@@ -32,8 +35,10 @@ func whereWriteLands(p *program) string {
 		return "elsewhere"
 	case strings.Contains(p.output(), "set COX_NAMESPACE="+Namespace):
 		return "refused, naming COX_NAMESPACE"
+	case denied.MatchString(p.output()):
+		return "refused"
 	}
-	return "refused"
+	return "failed: " + p.output()
 }
 
 // underCox starts the program under cox lock, whose flags select Member and Namespace.

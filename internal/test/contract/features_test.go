@@ -33,7 +33,7 @@ var features = []feature{
 		want: "in the namespace",
 	},
 	{
-		name: "credential-conflict", text: "If both spellings are set, `COX_` wins",
+		name: "credential-conflict", text: "If a credential has both spellings, `COX_` wins",
 		run: writeWith("COXSWAIN_TOKEN_FILE=$CONFINED"), want: "in the namespace",
 		differ: []difference{{in(blocking, asyncio, typeScript), "refused",
 			"`COXSWAIN_` wins. Changing either order would give existing programs another identity, so set only one spelling."}},
@@ -112,7 +112,7 @@ var features = []feature{
 		run: expiryWhileWorking, want: "job slow 2",
 	},
 	{
-		name: "handlers-together", text: "Handlers that resume together and then compute keep their jobs",
+		name: "handlers-together", text: "Handlers that resume together and then compute in their own task keep their jobs",
 		run: handlersTogether, want: "done",
 		differ: []difference{{in(typeScript), "failed",
 			"Node cannot renew the session between handlers, so their [times add up](typescript.md#locks-and-elections). Compute in worker threads."}},
