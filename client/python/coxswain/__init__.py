@@ -23,13 +23,14 @@ from ._errors import (
     Unavailable,
     WaitTimeout,
 )
-from ._limiter import Refusal
+from ._limiter import Attempt
 from ._policy import WorkerOptions
 from ._queues import FailedJob, JobError, Schedule
 from ._state import State
 from ._values import Claim, Config, Event, Instance, Leader, Node, Outcome, Result, Stat
 
 __all__ = [
+    "Attempt",
     "AuthFailed",
     "BadRequest",
     "Cache",
@@ -57,7 +58,6 @@ __all__ = [
     "Outcome",
     "OutcomeUnknown",
     "RateLimiter",
-    "Refusal",
     "Registration",
     "Result",
     "Schedule",

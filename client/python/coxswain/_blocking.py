@@ -249,6 +249,7 @@ class RateLimiter(_Wrapper[aio.RateLimiter]):
         return self._client._runner  # unlike a hold, it keeps working in a forked child
 
     allow = _simple(aio.RateLimiter.allow)
+    attempt = _simple(aio.RateLimiter.attempt)
     wait = _blocking(aio.RateLimiter.wait)
     set_limit = _simple(aio.RateLimiter.set_limit)
 

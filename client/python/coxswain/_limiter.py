@@ -5,7 +5,7 @@ import math
 import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
-from typing import Literal, Self
+from dataclasses import dataclass
 
 from ._contender import LAST_ATTEMPT
 from ._direct import enter_loop
@@ -22,22 +22,16 @@ BACKLOGS = 11
 WAIT_MAX = 1e6  # seconds; a tiny rate would otherwise exceed the longest duration that the server parses
 
 
-class Refusal(int):
-    """What allow returns if it takes no tokens. It equals False."""
+@dataclass(frozen=True)
+class Attempt:
+    """The result of RateLimiter.attempt. It is true if the tokens were taken."""
 
+    granted: bool
     retry_after: float
-    """Seconds until the tokens are available, unless others take them first."""
+    """After a refusal, the seconds until the tokens are available, unless others take them first."""
 
-    def __new__(cls, retry_after: float) -> Self:
-        refusal = super().__new__(cls, 0)
-        refusal.retry_after = retry_after
-        return refusal
-
-    def __bool__(self) -> Literal[False]:
-        return False
-
-    def __repr__(self) -> str:
-        return f"Refusal(retry_after={self.retry_after})"
+    def __bool__(self) -> bool:
+        return self.granted
 
 
 class RateLimiter:
@@ -48,8 +42,12 @@ class RateLimiter:
         self._url = recipe_resource("limiters", name, nested=False)
         self._limit = {"rate": rate, "burst": burst}
 
-    async def allow(self, take: int = 1, *, timeout: float | None = None) -> Literal[True] | Refusal:
-        """Take tokens if they are available now. Otherwise return a Refusal, which is false.
+    async def allow(self, take: int = 1, *, timeout: float | None = None) -> bool:
+        """Take tokens if they are available now, and report whether it did. See attempt."""
+        return (await self.attempt(take, timeout=timeout)).granted
+
+    async def attempt(self, take: int = 1, *, timeout: float | None = None) -> Attempt:
+        """Like allow, but a refusal tells how long to wait.
 
         Raise Unavailable if no server responds within timeout seconds, by default the client's.
         """
@@ -62,7 +60,7 @@ class RateLimiter:
             await enter_loop()
             async with self._unavailable_after(timeout):
                 response = (await transport.call(request)).body
-        return True if response["granted"] else Refusal(response["retry_ms"] / 1000)
+        return Attempt(True, 0) if response["granted"] else Attempt(False, response["retry_ms"] / 1000)
 
     async def wait(self, take: int = 1, *, timeout: float | None = None) -> None:
         """Wait for tokens. Raise WaitTimeout as soon as they cannot be had within timeout seconds."""

@@ -133,7 +133,8 @@ def test_limiter_is_shared(client: Client) -> None:
 def test_refusal_tells_how_long_to_wait(client: Client) -> None:
     limiter = client.limiter("refusing", 0.001, 1)
     assert limiter.allow(timeout=60) is True
-    refusal = limiter.allow()
+    assert limiter.allow() is False
+    refusal = limiter.attempt()
     assert not refusal and 900 < refusal.retry_after <= 1000
 
 
