@@ -172,18 +172,18 @@ func (c *Client) Close(ctx context.Context) error {
 	c.session.BeginClose(ErrClosed)
 	c.lease.stop(ErrClosed) // the session may be closed long before the response arrives
 	c.mu.Unlock()
-	ctx, cancel := patience.Grace(ctx) // after lease.stop, which may cancel ctx
+	grace, cancel := patience.Grace(ctx) // after lease.stop, which may cancel ctx
 	defer cancel()
 	if !first {
 		select {
 		case <-c.closed:
 			return c.closeErr
-		case <-ctx.Done():
+		case <-grace.Done():
 			return fmt.Errorf("another Close has not finished: %w", ctx.Err())
 		}
 	}
 	defer close(c.closed)
-	c.closeErr = c.closeSession(ctx)
+	c.closeErr = c.closeSession(grace)
 	c.stop()
 	return c.closeErr
 }
