@@ -176,6 +176,8 @@ func TestTakenHTTPPortIsFatalOnlyIfRequested(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
+	defer zerolog.SetGlobalLevel(zerolog.GlobalLevel()) // the commands of other tests set it
+	zerolog.SetGlobalLevel(zerolog.InfoLevel)
 	for _, optional := range []bool{true, false} {
 		var log strings.Builder
 		g, err := openGateways(&options{httpAddr: taken.Addr().String(), httpOptional: optional}, zerolog.New(&log))
