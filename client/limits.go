@@ -59,6 +59,11 @@ const (
 	// client has to poll.
 	registerRetry = time.Second
 
+	// doubtReadsMax is how many reads, registerRetry apart, may fail to tell who has a registered
+	// path before the client terminates. Its writes wait meanwhile. The delay lets a permission
+	// come back, or the cluster delete an unreadable node of the client's expired session.
+	doubtReadsMax = 10
+
 	// callKeepMax is the largest combined request and reply size, in bytes, whose buffers are
 	// pooled. It fits a list page (cut off at 256 KiB), since more pages are likely to follow.
 	callKeepMax = 320 << 10

@@ -65,6 +65,10 @@ type Registration struct {
 	state      RegistrationState
 	err        error
 	changed    chan struct{} // closed when state changes
+
+	// Also guarded by Client.mu, and used only while reclaiming.
+	rejection   error // why the latest create was rejected, unless that was ErrNodeExists
+	failedReads int   // reads that have failed to end the current doubt
 }
 
 // Register creates an ephemeral node and returns once it exists. When the session is renewed, the
@@ -76,12 +80,13 @@ type Registration struct {
 // Register adopts that node. If this session does not own it, Register waits for the node to be
 // deleted, even with [IfAbsent]. A restarted program therefore waits for its previous session to
 // expire. Register returns any other error from [Client.Create], including [ErrNodeExists] if a
-// [Sequential] name is taken. After the first creation, rejections only delay recreation and are
-// reported by [Registration.Err].
+// [Sequential] name is taken. After the first creation, a rejected create is retried every second,
+// and reported by [Registration.Err].
 //
-// Without [Config].Renew, the client's other writes wait after a renewal until the node is back or
-// the path has proved to be free. If another session has taken the path, the client terminates, and
-// those writes fail with [ErrSessionExpired].
+// Without [Config].Renew, the client's other writes, and the calls behind them, wait after a
+// renewal until the path is known not to be taken. That normally takes one round trip, or two if
+// the create is rejected. If another session has taken the path, or the client cannot read the path
+// for about ten seconds, the client terminates, and those calls fail with [ErrSessionExpired].
 //
 // If ctx is done first, Register returns a [WaitError] and deletes any node it created or is still
 // creating. The node may exist briefly, so [NotApplied] reports false for the error. A preexisting

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -32,6 +33,7 @@ type registerCall struct {
 	name, path string
 	err        error // set if the request could not be submitted
 	renewals   int   // session renewal count when the request was submitted
+	rejection  error // for stepExamine, see Registration.rejection
 }
 
 // begin sends the request for r's next step.
@@ -43,6 +45,8 @@ func (r *Registration) begin() *registerCall {
 	switch s.step {
 	case stepCreate:
 		s.name, s.path, op.Data = "create", op.Path, r.data
+	case stepExamine:
+		s.rejection = r.rejection
 	case stepUpdate:
 		s.name, op = "set", znode.Op{Kind: znode.OpSet, Path: r.path, Data: r.data, Guard: znode.Guard{}.AndCzxid(r.czxid)}
 	case stepRemove:
@@ -93,9 +97,11 @@ func (r *Registration) conclude(s *registerCall) {
 		}
 		err = c.decoded(s.cl, s.name, s.path, err)
 	}
-	if errors.Is(err, ErrNodeExists) { // not a retry: r waits for the existing node's deletion
+	switch {
+	case s.rejection != nil: // the create's rejection is the cause to log
+	case errors.Is(err, ErrNodeExists): // not a retry: r waits for the existing node's deletion
 		r.failures = retrylog.Streak{}
-	} else {
+	default:
 		r.failures.Note("register", s.path, err)
 	}
 	c.mu.Lock()
@@ -125,19 +131,20 @@ func (r *Registration) conclude(s *registerCall) {
 
 // tried handles the reply to a create. The caller must hold mu.
 func (r *Registration) tried(err error, s *registerCall, path string, stat Stat) {
-	switch {
-	case errors.Is(err, ErrNodeExists):
-		r.inDoubt = r.exclusive && r.created
-	case err == nil, errors.Is(err, ErrNoNode), errors.Is(err, ErrQuotaExceeded), errors.Is(err, ErrNoSpace):
-		r.inDoubt = false // the path was free, and removing an obstacle may take the program's writes
-	}
+	r.rejection = nil
 	switch {
 	case err == nil:
+		r.endDoubt()
 		r.path, r.czxid, r.stored = path, stat.Czxid, s.generation
 		r.next(stepExamine)
 	case errors.Is(err, ErrNodeExists) && !r.op.op.Mode.Sequential():
 		// Find out who owns the existing node. This does not apply to a sequential create, whose
 		// conflicting node has a suffix and is therefore not at r.path.
+		r.inDoubt = r.reclaiming()
+		r.next(stepExamine)
+	case r.reclaiming() && NotApplied(err):
+		// The rejection does not say whether the path is taken.
+		r.rejection, r.err = err, err
 		r.next(stepExamine)
 	case errors.Is(err, ErrThrottled) && time.Since(r.began)+registerRetry <= r.retryFor:
 		r.refused(err)
@@ -157,15 +164,14 @@ func (r *Registration) examined(err error, s *registerCall, stat Stat) {
 		r.client.registrations.finish(r, RegistrationClosed, ErrClosed)
 		return
 	}
+	if r.reclaiming() && !r.settleDoubt(err, stat) {
+		return
+	}
 	switch {
 	case errors.Is(err, ErrNoNode) && r.czxid != 0:
 		r.client.registrations.finish(r, RegistrationLost, r.lost())
 	case errors.Is(err, ErrNoNode):
 		r.next(stepCreate)
-	case r.inDoubt && (errors.Is(err, ErrNoAuth) || err == nil && !slices.Contains(r.owners, SessionID(stat.Owner))):
-		r.next(stepRest)
-		r.client.session.Forfeit("another session has taken "+r.path, time.Now())
-		r.client.deliver()
 	case err != nil:
 		r.refused(err)
 	case stat.Owner != uint64(r.client.session.ID()):
@@ -180,7 +186,8 @@ func (r *Registration) examined(err error, s *registerCall, stat Stat) {
 		if r.czxid != stat.Czxid {
 			r.czxid, r.stored = stat.Czxid, 0 // adopt a node that this session already owns
 		}
-		r.created, r.inDoubt, r.owners = true, false, []SessionID{r.client.session.ID()}
+		r.created, r.rejection, r.owners = true, nil, []SessionID{r.client.session.ID()}
+		r.endDoubt()
 		if r.stored < r.generation {
 			r.next(stepUpdate)
 			return
@@ -188,6 +195,54 @@ func (r *Registration) examined(err error, s *registerCall, stat Stat) {
 		r.next(stepRest)
 		r.set(RegistrationUp, nil)
 	}
+}
+
+// reclaiming reports whether the program may rely on a path that r has owned in an earlier session,
+// but not yet in this one. The caller must hold mu.
+func (r *Registration) reclaiming() bool { return r.exclusive && r.created && r.czxid == 0 }
+
+// settleDoubt handles what a read says about who has the path that r is reclaiming. It reports
+// whether the caller must still choose the next step. The caller must hold mu.
+func (r *Registration) settleDoubt(err error, stat Stat) bool {
+	owner := SessionID(stat.Owner)
+	e, _ := errors.AsType[*Error](err)
+	// In a subtree that has moved to another cluster, no session of this one can own a path.
+	missing := errors.Is(err, ErrNoNode) || e != nil && e.Reason == ReasonReadOnly
+	switch {
+	case err == nil && owner == r.client.session.ID():
+		return true
+	case err == nil && !slices.Contains(r.owners, owner):
+		r.forfeit("another session has taken " + r.path)
+	case err != nil && !missing:
+		r.step = stepCreate
+		r.refused(cmp.Or(r.rejection, err))
+		if r.inDoubt {
+			r.failedReads++
+		}
+		if r.failedReads >= doubtReadsMax {
+			r.forfeit("cannot tell whether another session has taken " + r.path + ": " + err.Error())
+		}
+	case r.rejection != nil:
+		// Nobody has taken the path, and removing the obstacle may take the program's writes.
+		r.endDoubt()
+		r.step = stepCreate
+		r.refused(r.rejection)
+	case missing:
+		r.next(stepCreate)
+	default: // the cluster is about to delete the expired session's node
+		return true
+	}
+	return false
+}
+
+// endDoubt lets the client's writes proceed as far as r is concerned. The caller must hold mu.
+func (r *Registration) endDoubt() { r.inDoubt, r.failedReads = false, 0 }
+
+// forfeit terminates the client before any further write is sent. The caller must hold mu.
+func (r *Registration) forfeit(reason string) {
+	r.next(stepRest)
+	r.client.session.Forfeit(reason, time.Now())
+	r.client.deliver()
 }
 
 // updated handles the reply to a set. The caller must hold mu.

@@ -28,12 +28,12 @@ func (t *registrations) signal() {
 // the current session ended. The caller must hold mu.
 func (t *registrations) renew(err error) {
 	for _, r := range slices.Clone(t.all) {
-		r.czxid, r.watch = 0, nil
+		r.czxid, r.watch, r.rejection, r.failedReads = 0, nil, nil, 0
 		if r.closing {
 			t.finish(r, RegistrationClosed, ErrClosed) // the node was deleted with its session
 			continue
 		}
-		r.step, r.retryAt, r.inDoubt = stepCreate, time.Time{}, r.exclusive && r.created
+		r.step, r.retryAt, r.inDoubt = stepCreate, time.Time{}, r.reclaiming()
 		r.set(RegistrationPending, err)
 	}
 	t.signal()
