@@ -83,3 +83,31 @@ func TestAbandonedWriteIsNotSentAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestAbandonedSetOfARegistrationConverges(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		ctx, cluster := t.Context(), servertest.StartVirtual(t, 1)
+		var link atomic.Pointer[deadLink]
+		c := cluster.Client(t, func(cfg *client.Config) {
+			cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				conn, err := cluster.DialContext(ctx, network, addr)
+				link.Store(&deadLink{Conn: conn})
+				return link.Load(), err
+			}
+		})
+		r, err := c.Register(ctx, "/me", []byte("live"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		before, _ := r.Fence()
+		link.Load().dead.Store(true)
+		brief, cancel := context.WithTimeout(ctx, time.Millisecond)
+		defer cancel()
+		if err := r.Set(brief, []byte("draining")); err == nil || client.NotApplied(err) {
+			t.Fatalf("got %v", err)
+		}
+		if n, err := c.Get(ctx, "/me"); string(n.Data) != "draining" || n.Stat.Czxid != before {
+			t.Errorf("the node holds %q: %v", n.Data, err)
+		}
+	})
+}

@@ -42,6 +42,7 @@ func (c *Client) do(ctx context.Context, cl *machine.Call, op, path string) erro
 	addIdempotencyKey(ctx, cl)
 	p := patience.Of(ctx)
 	cl.MustSend = p.MustSend || cl.Kind == wire.CloseSession
+	cl.Resend = p.Resend
 	if p.Restored {
 		cl.Ownership.Creates = false
 	}
@@ -321,7 +322,7 @@ func (c *core) abandon(ctx context.Context, cl *machine.Call, op, path string) e
 	}
 	if !cl.Numbered() {
 		err = c.waitError(ctx, cl, op, path) // Abandon may have withdrawn the write
-	} else if !cl.MustSend && c.conn != nil {
+	} else if !cl.MustSend && !cl.Resend && c.conn != nil {
 		c.conn.Revoke(c.session.Numbers(cl))
 	}
 	c.deliver()

@@ -199,8 +199,8 @@ func (r *Registration) Err() error {
 // Set replaces the node's data in the current and future sessions. If the state is
 // [RegistrationPending], or the session is renewed during the call, Set returns without waiting for
 // the node, and the data is stored when the node is recreated. It fails like [Client.Set], and
-// rejected data is discarded. If Set is canceled after it was sent, the node may keep its old data
-// until the next Set or recreation. In a final state Set returns [Registration.Err].
+// rejected data is discarded. If Set is canceled after it was sent, the data is still stored once a
+// server is reached. In a final state Set returns [Registration.Err].
 func (r *Registration) Set(ctx context.Context, data []byte) error {
 	const name = "set"
 	select {
@@ -233,7 +233,7 @@ func (r *Registration) Set(ctx context.Context, data []byte) error {
 	if !there {
 		return nil
 	}
-	cl, err := c.write(ctx, name, &op)
+	cl, err := c.write(patience.Resend(ctx), name, &op)
 	if err == nil {
 		c.recycle(cl)
 	}

@@ -23,6 +23,7 @@ type Call struct {
 	Trace wire.Trace // trace context; zero if there is none
 
 	MustSend bool // the write is sent and resent even if it is abandoned
+	Resend   bool // once sent, the write is resent even if it is abandoned
 	Urgent   bool // it overtakes the calls that wait because of [Session.HoldWrites]
 
 	Ownership Ownership // see [OwnershipOf]
@@ -101,7 +102,7 @@ func (cl *Call) Sendings() int { return cl.sendings }
 // it a new sequence number.
 func (cl *Call) Again() {
 	*cl = Call{
-		Kind: cl.Kind, Body: cl.Body, Keyed: cl.Keyed, Trace: cl.Trace, MustSend: cl.MustSend, Urgent: cl.Urgent,
+		Kind: cl.Kind, Body: cl.Body, Keyed: cl.Keyed, Trace: cl.Trace, MustSend: cl.MustSend, Resend: cl.Resend, Urgent: cl.Urgent,
 		Ownership: cl.Ownership, Done: cl.Done, Renewals: cl.Renewals, Result: cl.Result[:0], sendings: cl.sendings,
 	}
 }

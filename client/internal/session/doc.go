@@ -33,7 +33,7 @@
 //   - Writes are numbered in the order they are put in flight. Calls pending when a connection
 //     closes are resent on the next one in the same order and with the same numbers, so the service
 //     applies each write once.
-//   - An abandoned write is not sent again, unless it is [Call].MustSend.
+//   - An abandoned write is not sent again, unless it is [Call].MustSend or [Call].Resend.
 //   - A call completes exactly once, either with its reply or because its session ended. In the
 //     latter case a sent write has an unknown outcome only if the next session cannot determine it.
 //   - [Session.ValidFor] never exceeds the time for which the service keeps the session. It is

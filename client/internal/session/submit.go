@@ -50,7 +50,7 @@ func (s *Session) Abandon(cl *Call, now time.Time) bool {
 		// A call that was sent stays in the queue, so that its reply can be matched.
 		cl.abandoned, cl.Watch = true, nil
 		switch {
-		case cl.seq == 0 || cl.MustSend:
+		case cl.seq == 0 || cl.MustSend || cl.Resend && cl.sent:
 		case cl.sent:
 			s.queue.revoke(cl)
 		default:

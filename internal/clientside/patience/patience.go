@@ -19,6 +19,10 @@ type Patience struct {
 	// write is not sent again, or not at all. It is for writes that give something up.
 	MustSend bool
 
+	// Resend is like MustSend, but only for a write that has been sent once. It is for writes of
+	// desired state, which the caller keeps unless the write is known to have had no effect.
+	Resend bool
+
 	// Restored means that the caller's ephemeral nodes do not keep the client from renewing its
 	// session, even if another session takes their paths. The caller carries on in the next session,
 	// and makes no unguarded write that relies on them.
@@ -57,6 +61,13 @@ func Endless(ctx context.Context) context.Context {
 func MustSend(ctx context.Context) context.Context {
 	p := Of(ctx)
 	p.MustSend = true
+	return context.WithValue(ctx, key{}, p)
+}
+
+// Resend returns a context whose writes are [Patience.Resend].
+func Resend(ctx context.Context) context.Context {
+	p := Of(ctx)
+	p.Resend = true
 	return context.WithValue(ctx, key{}, p)
 }
 
