@@ -124,7 +124,11 @@ func runImport(c *cli.Context) error {
 
 // importClient returns the client configuration for the target cluster.
 func importClient(c *cli.Context) (config client.Config, err error) {
-	config = client.Config{User: c.String("user"), InsecureLogin: c.Bool("insecure-login")}
+	given := clientenv.Credentials{
+		CA: c.String("ca"), Cert: c.String("cert"), Key: c.String("key"),
+		User: c.String("user"), PasswordFile: c.String("password-file"), TokenFile: c.String("token-file"),
+	}.WithAliases()
+	config = client.Config{User: given.User, InsecureLogin: c.Bool("insecure-login")}
 	servers := c.String("servers")
 	if c.IsSet("config") {
 		if c.IsSet("servers") {
@@ -142,20 +146,20 @@ func importClient(c *cli.Context) (config client.Config, err error) {
 	if config.Servers, err = addr.ParseList(servers); err != nil {
 		return config, fmt.Errorf("--servers: %w", err)
 	}
-	if config.TLS, err = client.LoadTLS(c.String("ca"), c.String("cert"), c.String("key")); err != nil {
+	if config.TLS, err = client.LoadTLS(given.CA, given.Cert, given.Key); err != nil {
 		return config, fmt.Errorf("--ca, --cert and --key: %w", err)
 	}
-	if file := c.String("password-file"); file != "" {
+	if file := given.PasswordFile; file != "" {
 		if config.Password, err = client.ReadSecret(file); err != nil {
 			return config, fmt.Errorf("--password-file: %w", err)
 		}
 	}
-	if file := c.String("token-file"); file != "" {
+	if file := given.TokenFile; file != "" {
 		if config.Token, err = client.ReadSecret(file); err != nil {
 			return config, fmt.Errorf("--token-file: %w", err)
 		}
 	}
-	config.CAFile, config.PasswordFile, config.TokenFile = c.String("ca"), c.String("password-file"), c.String("token-file")
+	config.CAFile, config.PasswordFile, config.TokenFile = given.CA, given.PasswordFile, given.TokenFile
 	return config, nil
 }
 

@@ -56,3 +56,19 @@ func TestSplitPaths(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestCredentialAliasesAreRead(t *testing.T) {
+	for _, name := range []string{"CA", "TOKEN_FILE"} {
+		t.Run(name, func(t *testing.T) {
+			absent := filepath.Join(t.TempDir(), "absent")
+			t.Setenv("COXSWAIN_"+name, absent)
+			text, ok := runImportOf(t, "--from-zookeeper-dir", zooKeeperFiles, "--servers", servertest.Start(t, 1).Addrs()[0])
+			if ok || !strings.Contains(text, absent) {
+				t.Errorf("import: %s", text)
+			}
+			if _, err := tlsFromEnvironment(); (err != nil) != (name == "CA") {
+				t.Errorf("TLS for the admin ports: %v", err)
+			}
+		})
+	}
+}

@@ -20,15 +20,19 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/kubernetes"
+	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/server"
 )
 
 // statefulSet returns the named StatefulSet in this pod's namespace. Requests to the servers' admin
 // ports use the TLS files in COX_CA, COX_CERT and COX_KEY.
 func statefulSet(name string, log zerolog.Logger) *kubernetes.Set {
-	return kubernetes.InCluster(name, log, func() (*tls.Config, error) {
-		return client.LoadTLS(os.Getenv("COX_CA"), os.Getenv("COX_CERT"), os.Getenv("COX_KEY"))
-	})
+	return kubernetes.InCluster(name, log, tlsFromEnvironment)
+}
+
+func tlsFromEnvironment() (*tls.Config, error) {
+	files := clientenv.ReadCredentials()
+	return client.LoadTLS(files.CA, files.Cert, files.Key)
 }
 
 // preparePod completes config for a server of the named StatefulSet. Without a name it returns nil.

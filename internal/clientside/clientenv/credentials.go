@@ -32,6 +32,9 @@ func (c Credentials) WithAliases() Credentials {
 	if agree(c.Cert, alias.Cert) {
 		c.Cert, c.Key = cmp.Or(c.Cert, alias.Cert), cmp.Or(c.Key, alias.Key)
 	}
+	if c.User != "" && c.User != alias.User {
+		alias.TokenFile = "" // a token without a user is a complete login of its own
+	}
 	if c.TokenFile == "" && agree(c.User, alias.User) {
 		c.User = cmp.Or(c.User, alias.User)
 		if c.PasswordFile == "" {

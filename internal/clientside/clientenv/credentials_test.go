@@ -21,3 +21,18 @@ func TestAliasesCompleteOnlyOneIdentity(t *testing.T) {
 		}
 	}
 }
+
+func TestAliasTokenIsNotGivenToAnotherUser(t *testing.T) {
+	for _, name := range []string{"CA", "CERT", "KEY", "PASSWORD_FILE"} {
+		t.Setenv(aliasPrefix+name, "")
+	}
+	t.Setenv(aliasPrefix+"TOKEN_FILE", "token")
+	for _, test := range []struct{ user, aliasUser, want string }{
+		{"root", "", ""}, {"root", "alice", ""}, {"alice", "alice", "token"}, {"", "alice", "token"}, {"", "", "token"},
+	} {
+		t.Setenv(aliasPrefix+"USER", test.aliasUser)
+		if got := (Credentials{User: test.user}).WithAliases(); got.TokenFile != test.want {
+			t.Errorf("%+v: got %+v", test, got)
+		}
+	}
+}
