@@ -169,7 +169,7 @@ func TakeTokens(ctx context.Context, c *client.Client, path string, rate float64
 // SetLimit stores a rate and burst permanently, for all processes. The new rate applies within a
 // few round trips, although a Wait that has no reservation yet may take ten seconds to see a higher
 // one. The bucket keeps its tokens, up to the new burst, and reserved tokens refill at the new
-// rate. SetLimit fails like [RateLimiter.Allow].
+// rate. SetLimit fails like [RateLimiter.Allow], but also accepts a node whose data was cleared.
 func (l *RateLimiter) SetLimit(ctx context.Context, rate float64, burst int) error {
 	return failed("limit", l.node.path, l.setLimit(ctx, fullBucket(rate, burst)))
 }
@@ -190,7 +190,7 @@ func (l *RateLimiter) setLimit(ctx context.Context, next tokenbucket.Bucket) err
 func (l *RateLimiter) storeLimit(ctx context.Context, next tokenbucket.Bucket) error {
 	c, path, request := l.node.c, l.node.path, tokenbucket.SetLimit(next.Rate, next.Burst)
 	for {
-		now, err := readBucket(ctx, l.node, local)
+		now, err := readBucket(ctx, l.node, local, true)
 		switch {
 		case err != nil:
 			return err
@@ -202,7 +202,7 @@ func (l *RateLimiter) storeLimit(ctx context.Context, next tokenbucket.Bucket) e
 		if !isConflict(err) {
 			return err
 		}
-		if err := adoptBucket(ctx, l.node, next); err != nil {
+		if err := adoptBucket(ctx, l.node, next, true); err != nil {
 			return err
 		}
 	}

@@ -2,6 +2,7 @@ package recipes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 )
 
@@ -20,6 +22,9 @@ const (
 
 	// waitersPage covers the 64 children among which the cluster looks for waiters.
 	waitersPage = 100
+
+	// nestedPage is how many children of an empty node must be limiters for it to become one.
+	nestedPage = 32
 )
 
 // fullBucket returns a new bucket. DrawsMS is long past, so the cluster refills it from the start.
@@ -35,26 +40,82 @@ func (l *RateLimiter) validateLimit(b tokenbucket.Bucket) error {
 	return nil
 }
 
-// readBucket is like [atomicNode.read], but fails unless a limiter may write the node: it must be a
-// bucket, missing, or empty like the parent of another limiter. The cluster alone would accept any
-// JSON with a rate and a burst, such as a configuration.
-func readBucket(ctx context.Context, x atomicNode, level client.ReadOption) (content, error) {
-	now, err := x.read(ctx, level)
-	_, valid := tokenbucket.Parse(now.data)
-	isBucket := valid && bytes.Contains(now.data, []byte(`"taken"`))
-	isEmpty := len(now.data) == 0 && now.kind != client.KindEphemeral && now.kind != client.KindTTL
-	if err == nil && !isBucket && !isEmpty {
-		err = invalid(errors.New("the node is not a rate limiter; use another name, or delete the node"))
+// readBucket is like [atomicNode.read], but fails unless a limiter may write the node: it must be
+// missing, a bucket, or the empty parent of limiters. With replace, it may also be a node whose
+// data someone has cleared. The cluster alone would accept any JSON with a rate and a burst, such
+// as a configuration, and the empty nodes of other recipes.
+func readBucket(ctx context.Context, x atomicNode, level client.ReadOption, replace bool) (content, error) {
+	for {
+		now, err := x.read(ctx, level)
+		if err != nil || now.czxid == 0 || isBucket(now.data) {
+			return now, err
+		}
+		if len(now.data) > 0 || !mayBeParent(now.kind) {
+			return now, notALimiter()
+		}
+		if replace && now.mzxid != now.czxid {
+			return now, nil
+		}
+		accepted, err := holdsOnlyLimiters(ctx, x.c, x.path)
+		if accepted || err != nil {
+			return now, err
+		}
+		// The node may have become a bucket meanwhile.
+		if again, err := x.read(ctx, level); err != nil || again.mzxid == now.mzxid {
+			return now, cmp.Or(err, notALimiter())
+		}
 	}
-	return now, err
+}
+
+func notALimiter() error {
+	return invalid(errors.New("the node is not a rate limiter; use another name, or delete the node"))
+}
+
+func isBucket(data []byte) bool {
+	_, valid := tokenbucket.Parse(data)
+	return valid && bytes.Contains(data, []byte(`"taken"`))
+}
+
+func mayBeParent(kind client.Kind) bool {
+	return kind != client.KindEphemeral && kind != client.KindTTL
+}
+
+// holdsOnlyLimiters reports whether the empty node at path exists only for the limiters below it,
+// judging by the first page of children at each depth.
+func holdsOnlyLimiters(ctx context.Context, c *client.Client, path string) (bool, error) {
+	page, err := c.ChildrenPage(ctx, path, "", nestedPage, local, client.WithStats(), client.WithData())
+	if errors.Is(err, client.ErrNoNode) { // its last limiter has gone idle
+		return true, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	if len(page.Children) == 0 {
+		// A container whose children are gone is about to be deleted, unless it is a queue's.
+		vanishing := page.Stat.Kind == client.KindContainer && !layout.MayHoldItems(path)
+		return page.Stat.Cversion > 0 && (vanishing || nodepath.Within(path, layout.LimitersRoot)), nil
+	}
+	for _, child := range page.Children {
+		if isBucket(child.Data) {
+			continue
+		}
+		if unreadable := child.Stat.Czxid == 0; unreadable || len(child.Data) > 0 || !mayBeParent(child.Stat.Kind) {
+			return false, nil
+		}
+		if accepted, err := holdsOnlyLimiters(ctx, c, nodepath.Join(path, child.Name)); !accepted {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // adoptBucket prepares a node in which the cluster has rejected a request. An empty node gets the
 // bucket full. A bucket that was stored for clients to refill, as they did before 0.9.0, becomes
 // one that the cluster refills, and keeps its limit and tokens. If the node changes meanwhile,
-// adoptBucket writes nothing, and the caller's next request shows whether to call it again.
-func adoptBucket(ctx context.Context, x atomicNode, full tokenbucket.Bucket) error {
-	now, err := readBucket(ctx, x, linearizable)
+// adoptBucket writes nothing, and the caller's next request shows whether to call it again. See
+// [readBucket] for replace.
+func adoptBucket(ctx context.Context, x atomicNode, full tokenbucket.Bucket, replace bool) error {
+	now, err := readBucket(ctx, x, linearizable, replace)
 	if err != nil || now.mzxid == 0 {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/schema/tokenbucket"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -96,6 +97,52 @@ func TestRateLimiterNamesNest(t *testing.T) {
 		time.Sleep(90 * time.Second)
 		if _, exists, err := c.Exists(ctx, "/limiters/acme"); exists || err != nil {
 			t.Errorf("the outer limiter has stored its limit: %v", err)
+		}
+	})
+}
+
+func TestRateLimiterNestsInEitherOrderAndAfterIdling(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		c := dial(t)
+		allow := func(names ...string) {
+			t.Helper()
+			for _, name := range names {
+				if granted, err := recipes.NewRateLimiter(c, name, 1, 1).Allow(within(t), 1); !granted || err != nil {
+					t.Errorf("%s: %t, %v", name, granted, err)
+				}
+			}
+		}
+		must(t, errorOf(c.Multi(within(t), client.CreateOp("/limiters/kept", nil, client.Parents()))))
+		allow("a/b/c", "a", "a/b", "/p/q/r", "/p", "/p/q", "outer", "outer/inner", "/outer", "/outer/inner")
+		allow("idle/inner", "/idle/inner", "kept/inner")
+		time.Sleep(90 * time.Second)
+		allow("idle", "/idle", "kept", "idle/inner", "/idle/inner", "kept/inner")
+	})
+}
+
+func TestRateLimiterAdoptsNoOtherEmptyNode(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		c, ctx := dial(t), within(t)
+		must(t, errorOf(recipes.NewLock(c, "/lock").Acquire(ctx)))
+		must(t, errorOf(recipes.NewLock(c, "/mixed/lock").Acquire(ctx)))
+		must(t, recipes.NewRateLimiter(c, "/mixed/limiter", 1, 1).Wait(ctx, 1))
+		must(t, errorOf(recipes.NewQueue(c, "/queue").Put(ctx, nil)))
+		drained := recipes.NewQueue(c, "/drained")
+		must(t, errorOf(drained.Put(ctx, nil)))
+		job, err := drained.Take(ctx)
+		must(t, err)
+		must(t, errorOf(job.Ack(ctx)))
+		must(t, recipes.NewBarrier(c, "/barrier").Raise(ctx))
+		must(t, errorOf(c.Multi(ctx, client.CreateOp("/dir/child", nil, client.Parents()))))
+		unguarded := tokenbucket.WithLimit(tokenbucket.Reserve(tokenbucket.Call{Tokens: 1}), 1, 1)
+		for _, path := range []string{"/lock", "/mixed", "/queue", "/drained", "/barrier", "/dir"} {
+			l := recipes.NewRateLimiter(c, path, 1, 1)
+			wantError(t, "Allow "+path, errorOf(l.Allow(ctx, 1)), recipes.ErrInvalid)
+			wantError(t, "SetLimit "+path, l.SetLimit(ctx, 1, 1), recipes.ErrInvalid)
+			wantError(t, "0.11.0's request "+path, errorOf(c.Multi(ctx, plumbing.ReserveOp(path, unguarded))), client.ErrMismatch)
+			if n, err := c.Get(ctx, path); len(n.Data) > 0 || err != nil {
+				t.Errorf("%s holds %s: %v", path, n.Data, err)
+			}
 		}
 	})
 }

@@ -116,7 +116,7 @@ func (l *RateLimiter) serveBatch(batch []*tokenRequest) {
 	pause, err := l.reserver.takeTokens(batch)
 	if isConflict(err) {
 		l.reserver.forget()
-		err = adoptBucket(detach(batch[0].ctx), l.node, l.new)
+		err = adoptBucket(detach(batch[0].ctx), l.node, l.new, false)
 	}
 	l.mu.Lock()
 	for _, r := range batch {

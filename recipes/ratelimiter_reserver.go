@@ -276,7 +276,7 @@ func (v *reserver) sendCalls(ctx context.Context, requests []*tokenRequest) (cli
 	}
 	czxid := v.view.czxid
 	if czxid == 0 {
-		now, err := readBucket(ctx, v.node, local)
+		now, err := readBucket(ctx, v.node, local, false)
 		if err != nil || now.czxid == 0 {
 			return client.Result{}, cmp.Or(err, client.ErrNoNode)
 		}

@@ -16,7 +16,10 @@ func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Ch
 	stored := tokenbucket.Node{Data: n.Data(), MtimeMS: n.mtimeMS, NeverYields: txn.Rules.Has(feature.OnlyRefills)}
 	stored.OlderWaiter = !stored.NeverYields && t.hasOlderWaiter(n)
 	stored.Forgives = txn.Rules.Has(feature.Reschedules)
-	stored.Vacant = txn.Rules.Has(feature.NestedBuckets) && n.isPlainParent() && n.data.len() == 0
+	// Only the client can tell a parent of limiters from a lock's node. One that has looked names the
+	// node by its czxid, which clients before 0.12.0 do not.
+	_, inspected := op.Guard.Czxid()
+	stored.Vacant = txn.Rules.Has(feature.NestedBuckets) && inspected && n.isPlainParent() && n.data.len() == 0
 	stored.Provisional = stored.Vacant || txn.Rules.Has(feature.Provisional) && n.followsCallers()
 	refilled, count, err := tokenbucket.Apply(stored, op.Data, now)
 	if err != nil {

@@ -15,6 +15,9 @@ func parents(r *run) {
 		request = mostly(r, tokenbucket.WithLimit(request, mostly(r, 2.0, 0), 3), request, tokenbucket.SetLimit(1, 1))
 		child := withFlags(sequential(path+"/500-", ""), znode.CreateContainers)
 		reserve := znode.Op{Kind: znode.OpReserve, Path: path, Data: request}
+		if node := r.s.Tree().Get(path); node != nil && !r.oneIn(4) {
+			reserve.Guard = znode.Guard{}.AndCzxid(node.Stat().Czxid)
+		}
 		r.guest.do(pick(r, child, child, absent, reserve, removeTree("/a")), mostly(r, read(path), check("/absent")))
 		if r.oneIn(40) {
 			r.restart()
