@@ -25,9 +25,7 @@ import (
 func (s *shell) variables() []string {
 	variables := slices.Concat(s.tlsVariables, s.Login.Variables)
 	variables = append(variables, clientenv.AliasesFor(variables)...)
-	if s.Root != "" {
-		// A chroot outside every namespace clears the alias, which would contradict it.
-		name := namespace.At(s.Root)
+	if name := namespace.At(s.Root); name != "" {
 		variables = append(variables, clientenv.AliasesFor([]string{namespaceVariable + "=" + string(name)})...)
 	}
 	if name := cmp.Or(string(s.Namespace), os.Getenv(namespaceVariable)); name != "" {
