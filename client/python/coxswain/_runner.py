@@ -7,7 +7,7 @@ import sys
 import threading
 import types
 import weakref
-from collections.abc import Awaitable, Callable, Coroutine, Generator
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator
 from contextlib import suppress
 from contextvars import ContextVar
 from typing import Any
@@ -104,6 +104,7 @@ class Runner:
         self._pid = os.getpid()
         self._calls: set[_Call] = set()
         self._stopped = False
+        self._loop.call_soon(lambda: sys.set_asyncgen_hooks(finalizer=self._close_generator))
 
     def start(self) -> None:
         start_thread("coxswain", self._serve)
@@ -190,6 +191,16 @@ class Runner:
             await asyncio.wait(others)
         await self._loop.shutdown_asyncgens()
         self._loop.stop()
+
+    def _close_generator(self, generator: AsyncGenerator[Any, Any]) -> None:
+        """Close a dropped generator. asyncio's hook warns if the loop stops before it gets to that."""
+
+        def begin() -> None:
+            if not self._stopped:
+                self._loop.create_task(generator.aclose())
+
+        with suppress(RuntimeError):  # the loop is closed
+            self._loop.call_soon_threadsafe(begin)
 
     def _check_usable(self) -> None:
         if os.getpid() != self._pid:

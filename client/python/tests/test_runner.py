@@ -1,6 +1,8 @@
 import asyncio
+import gc
 import queue
 import threading
+from collections.abc import AsyncGenerator
 from typing import Any
 
 import pytest
@@ -31,3 +33,23 @@ def test_signal_just_after_submission_cancels_the_work(monkeypatch: pytest.Monke
         runner.run(work())
     assert isinstance(endings.get(timeout=10), asyncio.CancelledError)
     runner.stop()
+
+
+def test_generator_dropped_while_the_loop_stops_causes_no_warning() -> None:
+    async def values() -> AsyncGenerator[None]:
+        yield
+
+    async def start() -> None:
+        await anext(generators[0])
+
+    def last_step() -> None:
+        runner._loop.stop()
+        generators.clear()
+
+    before, generators, runner = set(threading.enumerate()), [values()], Runner()
+    runner.start()
+    runner.run(start())
+    (thread,) = set(threading.enumerate()) - before
+    runner._loop.call_soon_threadsafe(last_step)
+    thread.join()
+    gc.collect()
