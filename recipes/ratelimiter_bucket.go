@@ -92,8 +92,8 @@ func holdsOnlyLimiters(ctx context.Context, c *client.Client, path string) (bool
 	}
 	if len(page.Children) == 0 {
 		// A container whose children are gone is about to be deleted, unless it is a queue's.
-		vanishing := page.Stat.Kind == client.KindContainer && !layout.MayHoldItems(path)
-		return page.Stat.Cversion > 0 && (vanishing || nodepath.Within(path, layout.LimitersRoot)), nil
+		vanishing := page.Stat.Kind == client.KindContainer && page.Stat.Cversion > 0 && !layout.MayHoldItems(path)
+		return vanishing || nodepath.Within(path, layout.LimitersRoot), nil
 	}
 	for _, child := range page.Children {
 		if isBucket(child.Data) {

@@ -120,6 +120,16 @@ func TestRateLimiterNestsInEitherOrderAndAfterIdling(t *testing.T) {
 	})
 }
 
+func TestRateLimiterSetLimitFillsPreparedNode(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		c := dial(t)
+		must(t, errorOf(c.Multi(within(t), client.CreateOp("/limiters/prepared", nil, client.Parents()))))
+		l := recipes.NewRateLimiter(c, "prepared", 1, 1)
+		must(t, l.SetLimit(within(t), 1, 5))
+		must(t, l.Wait(within(t), 5))
+	})
+}
+
 func TestRateLimiterAdoptsNoOtherEmptyNode(t *testing.T) {
 	onLimiterServer(t, func(t *testing.T) {
 		c, ctx := dial(t), within(t)
