@@ -111,6 +111,7 @@ class Session:
         self._renewed = renewed  # when the last confirmed renewal was sent
         self._longest_step = 0.0  # seconds for which a handler has run without awaiting
         self._longest_step_at = -math.inf
+        self._turn_length = 0.0  # seconds for which handlers have run in this iteration of the loop
         self._unwatched: set[Grant] = set()
         self._checked: set[Grant] = set()
         self._needs_poll = asyncio.Event()
@@ -136,6 +137,12 @@ class Session:
 
     def note_blocking(self, seconds: float) -> None:
         """Record that a handler has just occupied the loop."""
+        loop = asyncio._get_running_loop()  # there is none if the handler is being destroyed
+        if loop and not self._turn_length:
+            loop.call_soon(setattr, self, "_turn_length", 0.0)
+        self._turn_length += seconds
+        if self._turn_length >= self.ttl / 2:  # more than programs may block for, so it counts as one step
+            seconds = self._turn_length
         if seconds >= self._longest_step or self._longest_step_at < self._renewed:
             self._longest_step, self._longest_step_at = seconds, now()
 

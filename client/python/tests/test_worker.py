@@ -367,10 +367,11 @@ async def test_handlers_that_block_the_loop_do_not_lose_their_batch(cluster: Clu
         assert await client.queue_length("blocking") == 0
 
 
+@pytest.mark.parametrize("seconds", [[0.45] * 10, [0.1] * 28 + [1]], ids=["equal", "longer last"])
 @in_loop
-async def test_handlers_that_resume_together_keep_their_jobs(cluster: Cluster) -> None:
+async def test_handlers_that_resume_together_keep_their_jobs(cluster: Cluster, seconds: list[float]) -> None:
     def block() -> None:
-        time.sleep(0.45)
+        time.sleep(seconds[len(valid)])
 
     async def handle(job: aio.Item) -> None:
         await downloaded.wait()
@@ -378,7 +379,7 @@ async def test_handlers_that_resume_together_keep_their_jobs(cluster: Cluster) -
         valid.append(job.valid)
         stop.set()
 
-    stop, jobs = asyncio.Event(), 10  # together they block for longer than the TTL
+    stop, jobs = asyncio.Event(), len(seconds)  # together they block for longer than a hold is valid
     downloaded = asyncio.Barrier(jobs)
     valid: list[bool] = []
     async with aio.Client(cluster.addresses, ttl=4) as client:
