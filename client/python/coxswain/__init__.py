@@ -6,6 +6,7 @@ Both retry, fail over and renew their session by themselves, and apply each writ
 
 from . import aio, op
 from ._blocking import Cache, Client, Hold, Item, Lock, RateLimiter, Registration, Watch
+from ._configs import Config, ConfigVersion
 from ._errors import (
     AuthFailed,
     BadRequest,
@@ -25,9 +26,9 @@ from ._errors import (
 )
 from ._limiter import Attempt
 from ._policy import WorkerOptions
-from ._queues import FailedJob, JobError, Schedule
+from ._queues import Enqueued, FailedJob, JobError, Schedule
 from ._state import State
-from ._values import Claim, Config, Event, Instance, Leader, Node, Outcome, Result, Stat
+from ._values import Claim, Event, Instance, Leader, Node, Outcome, Result, Stat
 
 __all__ = [
     "Attempt",
@@ -38,7 +39,9 @@ __all__ = [
     "Client",
     "Closed",
     "Config",
+    "ConfigVersion",
     "Conflict",
+    "Enqueued",
     "Error",
     "Event",
     "FailedJob",

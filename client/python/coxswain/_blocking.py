@@ -489,6 +489,7 @@ class Client:
     contenders = _blocking(aio.Client.contenders)
     leader = _simple(aio.Client.leader)
     enqueue = _simple(aio.Client.enqueue)
+    try_enqueue = _simple(aio.Client.try_enqueue)
     cancel = _simple(aio.Client.cancel)
     queue_length = _simple(aio.Client.queue_length)
     failed_jobs = _simple(aio.Client.failed_jobs)
@@ -502,6 +503,8 @@ class Client:
     instances = _simple(aio.Client.instances)
     get_config = _simple(aio.Client.get_config)
     set_config = _simple(aio.Client.set_config)
+    config_history = _simple(aio.Client.config_history)
+    rollback_config = _simple(aio.Client.rollback_config)
     watch = _iterating(aio.Client.watch)
     watch_leader = _iterating(aio.Client.watch_leader)
     watch_instances = _iterating(aio.Client.watch_instances)
@@ -620,8 +623,8 @@ class Client:
         stored with the job, which is retried after a delay. After max_attempts it fails instead. A lost
         job is not acknowledged.
 
-        handle runs in the calling thread, unless stop is passed or concurrency exceeds 1. Once stop is
-        set, no more jobs are taken, and consume returns when the running ones have ended. After
+        handle runs in the calling thread, unless stop or timeout is passed or concurrency exceeds 1.
+        Once stop is set, no more jobs are taken, and consume returns when the running ones have ended. After
         stop_timeout it releases them, which uses no attempt, and returns without waiting for their
         threads. See WorkerOptions.
         """

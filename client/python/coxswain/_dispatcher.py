@@ -64,7 +64,7 @@ class Dispatcher:
         self.running: dict[Job, None] = {}  # in the order of delivery
         self._sessions, self._policy, self._listener = sessions, policy, listener
         self._finished: list[_Finish] = []  # for the next request
-        self._stalled = 0  # slots of jobs that are being released, or that wait after a rejection
+        self._stalled = 0  # slots of jobs that are being released, wait after a rejection or have timed out
         self._finishing = 0  # requests in flight
         self._taking = False
         self._obstructed = False  # the cluster refuses to say what a request has claimed
@@ -124,7 +124,7 @@ class Dispatcher:
         job.grant.ending = False
         job.grant.valid()  # notices a lapse
         job.grant.end()
-        self._stall(release())
+        self.stall(release())
         self.free(job)
 
     def free(self, job: Job) -> None:
@@ -180,7 +180,9 @@ class Dispatcher:
         self._awaited.clear()
         self.dispatch()
 
-    def _stall(self, work: Coroutine[None, None, None]) -> None:
+    def stall(self, work: Coroutine[None, None, None]) -> None:
+        """Occupy a slot until work ends."""
+
         def ended(_: object) -> None:
             self._stalled -= 1
             self.dispatch()
@@ -305,7 +307,7 @@ class Dispatcher:
             # A switch-over waits for claims, so their holders must not wait for the switch-over.
             temporary = problem["status"] in (429, 503, 504) and problem.get("reason") != "read-only"
             if temporary and not job.grant.was_lost:
-                self._stall(self._repeat(finish))
+                self.stall(self._repeat(finish))
             else:
                 self._give_up([finish], problem["detail"])
             return

@@ -27,6 +27,9 @@ class WorkerOptions(TypedDict, total=False):
     """Where the delay stops growing; by default 600, or retry_delay if that is longer."""
     stop_timeout: float | None
     """How long running jobs may take after stop is set; by default 25."""
+    timeout: float | None
+    """How long one attempt may take; by default there is no limit. The handler is then interrupted, and
+    its attempt fails. If it is still running stop_timeout later, consume raises Error."""
 
 
 @dataclass(frozen=True)
@@ -37,6 +40,8 @@ class Policy:
     failed_queue: str | None
     concurrency: int
     stop_timeout: float
+    timeout: float
+    """0 means no limit."""
 
 
 def policy_of(queue: str, options: WorkerOptions) -> Policy:
@@ -68,4 +73,5 @@ def policy_of(queue: str, options: WorkerOptions) -> Policy:
         "to": failed,
     }
     concurrency = number("concurrency", 1, 1, whole=True)
-    return Policy(queue_resource(queue), query, failed, concurrency, number("stop_timeout", STOP_TIMEOUT, 0))
+    timeouts = number("stop_timeout", STOP_TIMEOUT, 0), number("timeout", 0, 0)
+    return Policy(queue_resource(queue), query, failed, concurrency, *timeouts)

@@ -4,6 +4,7 @@ import traceback
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from typing import NamedTuple
 from urllib.parse import quote
 
 from ._errors import NoNode
@@ -12,6 +13,16 @@ from ._values import Json, _Payload, data_of
 
 ERROR_BYTES_MAX = 1024  # the server stores no more
 CAUSES_MAX = 5
+
+
+class Enqueued(NamedTuple):
+    """The result of try_enqueue. It is true if the job was added."""
+
+    id: str
+    added: bool
+
+    def __bool__(self) -> bool:
+        return self.added
 
 
 @dataclass(frozen=True)

@@ -81,8 +81,8 @@ class Grant:
         error.commits = self.commits
         return error
 
-    def end(self) -> None:
-        self.reason = self.reason or "it was released"
+    def end(self, reason: str = "it was released") -> None:
+        self.reason = self.reason or reason
         self.outer = ()  # or jobs that each start the next would form an endless chain
         if not self.was_lost:
             self._on_lost = []  # likewise: the callbacks lead to a worker, and on to the job before

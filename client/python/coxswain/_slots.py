@@ -115,7 +115,7 @@ async def run_tasks(
     async def next_item(task: asyncio.Task[None]) -> Item | None:
         while not worker.aborted:
             try:
-                return await worker.next()
+                return await worker.next(task.cancel)
             except asyncio.CancelledError:
                 settle_cancellations(task)
                 if not worker.aborted:
@@ -174,7 +174,7 @@ class Run(Protocol):
 def run_threads(
     worker: Worker, handle: Callable[[Item], object], stop: threading.Event | None, run: Run
 ) -> None:
-    """Run the slots as threads. A single slot uses the calling thread, unless that must enforce a stop."""
+    """Run the slots as threads. A single slot uses the calling thread, unless that must enforce a limit."""
 
     def call(item: Item) -> BaseException | None:
         enter_block(item._grant)
@@ -219,7 +219,7 @@ def run_threads(
     refunds, deadline = False, 0.0
     try:
         run(_call(worker.begin))
-        if stop is None and worker.policy.concurrency == 1:
+        if stop is None and worker.policy.concurrency == 1 and not worker.policy.timeout:
             slot()
         else:
             threads = [_start(slot) for _ in range(worker.policy.concurrency)]
@@ -234,7 +234,7 @@ def run_threads(
     finally:
         with suppress(Closed):
             run(end(refunds))
-    for thread in threads:
+    for thread in [] if worker.hung else threads:
         thread.join(min(max(deadline - time.monotonic(), 0), threading.TIMEOUT_MAX))
     if worker.error is not None:
         raise worker.error

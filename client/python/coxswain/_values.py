@@ -202,11 +202,3 @@ def instances_of(body: Json) -> list[Instance]:
         )
         for i in body["instances"]
     ]
-
-
-@dataclass(frozen=True)
-class Config:
-    value: Any
-    version: int
-    zxid: int
-    """Pass it to set_config for a compare-and-swap."""

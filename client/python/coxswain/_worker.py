@@ -7,9 +7,10 @@ and tasks that call the handler.
 import asyncio
 import os
 import threading
+from collections.abc import Callable
 
 from ._dispatcher import SUSPECT_PAUSE, Dispatcher, Job
-from ._errors import Closed
+from ._errors import Closed, Error
 from ._items import Item
 from ._policy import WorkerOptions, policy_of
 from ._queues import error_text
@@ -17,6 +18,7 @@ from ._session import Sessions
 from ._state import log
 
 RELEASE_WAIT = 3.0  # for the last requests of a stop, which then continue in the background
+WRITE_CHECK = 0.01  # between looks at a job whose handler has a write in flight that would end it
 
 CANCELLED = "job %s returns to the queue, because consume was cancelled; ack() would have finished it"
 NOT_ENDED = (
@@ -38,11 +40,13 @@ class Worker:
         self.policy = policy_of(queue, options)
         self.error: BaseException | None = None  # that has stopped the worker
         self.aborted = False  # the running jobs are interrupted
+        self.hung = False  # a handler has ignored its timeout
         self.pid = os.getpid()
         self._transport = sessions.transport
         self._dispatcher = Dispatcher(sessions, self.policy, self)
         self._ready: asyncio.Queue[Job | None] = asyncio.Queue()  # for the idle slots; None ends them
         self._started: dict[Item, Job] = {}
+        self._timers: dict[Item, asyncio.Task[None]] = {}  # only with a timeout
         self._deferred: list[Job] = []  # until the session has been renewed
         self._renewed_for: Job | None = None  # starts even if its renewal was slow, so that none starves
         self._stop, self._stopped = stop, False
@@ -94,8 +98,11 @@ class Worker:
         self._stop_taking()
         self._ready.put_nowait(None)
 
-    async def next(self) -> Item | None:
-        """Wait for a job, or return None if the slot is to end. Pass the job to finish or abandon."""
+    async def next(self, cancel: Callable[[], object] | None = None) -> Item | None:
+        """Wait for a job, or return None if the slot is to end. Pass the job to finish or abandon.
+
+        cancel is called if the job times out before that.
+        """
         while (job := await self._ready.get()) and not self.aborted:
             if not job.grant.valid():
                 self._dispatcher.finish(job, "refund")
@@ -109,20 +116,43 @@ class Worker:
                 log.warning(message, job.id, SUSPECT_PAUSE)
             item = Item(job.contender, job.grant)
             self._started[item] = job
+            if self.policy.timeout:
+                self._timers[item] = self._transport.spawn(self._time_out(item, self.policy.timeout, cancel))
             return item
         self._ready.put_nowait(None)
         return None
 
     def finish(self, item: Item, error: BaseException | None) -> None:
         """Acknowledge or retry a job whose handler has ended."""
+        if timer := self._timers.pop(item, None):
+            timer.cancel()
+        if self._is_ending(item):
+            asyncio.get_running_loop().call_later(WRITE_CHECK, self.finish, item, error)
+        else:
+            self._end_attempt(item, self._started.pop(item), error)
+
+    def _is_ending(self, item: Item) -> bool:
+        """Report whether the handler's own ack, or a similar write, is in flight."""
+        return item._grant.ending and self._started.get(item) in self._dispatcher.running
+
+    async def _time_out(self, item: Item, seconds: float, cancel: Callable[[], object] | None) -> None:
+        """Fail the attempt after seconds, and later the worker. The handler's end cancels this task."""
+        await asyncio.sleep(seconds)
+        while self._is_ending(item):  # noqa: ASYNC110
+            await asyncio.sleep(WRITE_CHECK)
+        job, error = self._started[item], TimeoutError(f"the handler timed out after {seconds:g}s")
+        self._dispatcher.stall(_join(self._timers[item]))  # the handler still uses its slot
+        self._end_attempt(item, job, error)
+        job.grant.end(str(error))
+        if cancel:
+            cancel()
+        await asyncio.sleep(self.policy.stop_timeout)
+        self.hung = True
+        self.fail(Error(f"the handler of {job.id} ignores its timeout"))
+
+    def _end_attempt(self, item: Item, job: Job, error: BaseException | None) -> None:
         grant = item._grant
-        if grant.ending and self._started.get(item) in self._dispatcher.running:
-            asyncio.get_running_loop().call_later(
-                0.01, self.finish, item, error
-            )  # its own write is in flight
-            return
-        job = self._started.pop(item)
-        if job not in self._dispatcher.running:  # the stop has returned it
+        if job not in self._dispatcher.running:  # the stop or the timeout has returned it
             return
         if item._ended_by_write:
             if error is not None:
@@ -149,6 +179,8 @@ class Worker:
     def abandon(self, item: Item | None, error: BaseException) -> None:
         """Stop because of an error that concerns the program, and return the job that it has interrupted."""
         self.fail(error)
+        if item in self._timers:
+            self._timers.pop(item).cancel()
         job = self._started.pop(item, None) if item else None
         if job and job in self._dispatcher.running:
             self._dispatcher.release(job)
@@ -172,6 +204,8 @@ class Worker:
         self._ready.put_nowait(None)
         if self._watcher:
             self._watcher.cancel()
+        for timer in self._timers.values():
+            timer.cancel()
         started = set(self._started.values())
         self._return([job for job in self._dispatcher.running if job not in started], refunds=True)
 
@@ -207,6 +241,10 @@ class Worker:
     def _stop_taking(self) -> None:
         self._stopped = True
         self._dispatcher.interrupt()
+
+
+async def _join(task: asyncio.Task[None]) -> None:
+    await asyncio.wait([task])
 
 
 def _is_cancellation(error: BaseException) -> bool:

@@ -6,11 +6,11 @@ import json
 import os
 import warnings
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
-from contextlib import aclosing
 from typing import Any, Literal, Self, Unpack, overload
 
 from . import _queues, _watches, op
 from ._cache import Cache
+from ._configs import Config, ConfigVersion, config_of, valid_configs, version_of
 from ._contender import Contender
 from ._deletion import Deletion
 from ._errors import Error, NoNode
@@ -20,16 +20,15 @@ from ._leading import Candidate, Stop, judge_term
 from ._limiter import RateLimiter
 from ._locks import Lock
 from ._policy import WorkerOptions
-from ._queues import FailedJob, Schedule, queue_resource, schedule_of, schedule_resource
+from ._queues import Enqueued, FailedJob, Schedule, queue_resource, schedule_of, schedule_resource
 from ._registration import Registering, Registration, tag_list
 from ._session import Sessions
 from ._settings import Options, Settings
 from ._slots import check_handler, run_tasks
-from ._state import State, States, log
+from ._state import State, States
 from ._transport import Request, Transport, node_resource, recipe_resource, resource
 from ._values import (
     Claim,
-    Config,
     Data,
     Event,
     Instance,
@@ -346,6 +345,22 @@ class Client:
         one = op.enqueue(queue, data, priority=priority, delay=delay, key=key, keep=keep)
         return (await self._apply(one)).path
 
+    async def try_enqueue(
+        self,
+        queue: str,
+        data: Data,
+        *,
+        priority: int | None = None,
+        delay: float = 0,
+        key: str | None = None,
+        keep: float | None = None,
+    ) -> Enqueued:
+        """Like enqueue, but also report whether the job was added, which a duplicate is not."""
+        result = await self._apply(
+            op.enqueue(queue, data, priority=priority, delay=delay, key=key, keep=keep)
+        )
+        return Enqueued(result.path, not result.existed)
+
     async def cancel(self, queue: str, item_id: str, *, if_data: Data | None = None) -> None:
         """Remove a waiting, delayed or failed job.
 
@@ -492,30 +507,28 @@ class Client:
         body = json.dumps(value, allow_nan=False).encode()
         headers = if_match(if_zxid)
         request = Request("PUT", recipe_resource("config", name), {"comment": comment or None}, body, headers)
-        written = (await write(self._transport, request)).body
-        return Config(value, written["version"], int(written["zxid"], 16))
+        return config_of((await write(self._transport, request)).body, value)
+
+    async def config_history(self, name: str) -> list[ConfigVersion]:
+        """List the retained versions, newest first."""
+        history = await self._read(recipe_resource("config", name), history=True)
+        return list(map(version_of, history["versions"]))
+
+    async def rollback_config(
+        self, name: str, version: int, *, if_zxid: int | None = None, comment: str = ""
+    ) -> Config:
+        """Like set_config, with the value of an earlier version. Raise NoNode unless that is retained."""
+        url, query = recipe_resource("config", name), {"rollback": version, "comment": comment or None}
+        value = await self._read(url, version=version)
+        written = await write(self._transport, Request("POST", url, query, headers=if_match(if_zxid)))
+        return config_of(written.body, value)
 
     def watch_config(self, name: str) -> Watch[Config]:
-        """Yield the current value and each new one. While it is absent or invalid, log that and wait.
+        """Yield the last valid value and each new one. An absent or invalid value is logged.
 
         After the first read, a rejection is also logged and retried.
         """
-
-        def parse(body: Json) -> Config | None:
-            if "error" in body:
-                log.warning("configuration %s: %s", name, body["error"])
-                return None
-            return Config(body["value"], body["version"], int(body["zxid"], 16))
-
-        async def valid(transport: Transport) -> AsyncGenerator[Config]:
-            async with aclosing(
-                _watches.follow(transport, recipe_resource("config", name), parse, {})
-            ) as versions:
-                async for version in versions:
-                    if version:
-                        yield version
-
-        return self._watch(valid)
+        return self._watch(lambda transport: valid_configs(transport, name))
 
     def _watch[T](self, source: Callable[[Transport], AsyncGenerator[T]]) -> Watch[T]:
         transport = self._transport

@@ -99,14 +99,14 @@ class Scene:
             job.fail("")
         return job.id
 
-    async def consume(self, name: str) -> None:
+    async def consume(self, name: str, timeout: float | None = None) -> None:
         stop = asyncio.Event() if isinstance(self.c, aio.Client) else threading.Event()
 
         def handle(_: object) -> object:
             stop.set()
             return asyncio.sleep(0) if isinstance(stop, asyncio.Event) else None
 
-        await done(self.c.consume(self.queue(name), handle, stop=stop))
+        await done(self.c.consume(self.queue(name), handle, stop=stop, timeout=timeout))
 
     async def by_hand(self, _: str) -> None:
         await done(self.free.acquire())
@@ -156,12 +156,14 @@ CALLS: dict[str, Callable[[Scene, str], object]] = {
     "leader": lambda s, name: s.c.leader(name),
     "watch_leader": lambda s, name: first(s.c.watch_leader(name)),
     "enqueue": lambda s, name: s.c.enqueue(name, ""),
+    "try_enqueue": lambda s, name: s.c.try_enqueue(name, "", key="k"),
     "cancel": lambda s, name: s.c.cancel(name, s.rival.enqueue(name, "")),
     "queue_length": lambda s, name: s.c.queue_length(name),
     "take": lambda s, name: using(s.c.take(s.queue(name)), lambda item: item.ack()),
     "take retry": lambda s, name: using(s.c.take(s.queue(name)), lambda item: item.retry(600)),
     "take timeout": lambda s, name: times_out(s.c.take(name, timeout=0.001)),
     "consume": Scene.consume,
+    "consume with a timeout": lambda s, name: s.consume(name, 600),
     "failed_jobs": lambda s, name: s.c.failed_jobs(name),
     "requeue": lambda s, name: s.c.requeue(name, s.failed_job(name)),
     "pause_queue": lambda s, name: s.c.pause_queue(name),
@@ -178,6 +180,8 @@ CALLS: dict[str, Callable[[Scene, str], object]] = {
     "watch_instances": lambda s, name: first(s.c.watch_instances(name)),
     "get_config": lambda s, name: s.c.get_config(s.config(name)),
     "set_config": lambda s, name: s.c.set_config(name, 1),
+    "config_history": lambda s, name: s.c.config_history(name),
+    "rollback_config": lambda s, name: s.c.rollback_config(name, s.rival.set_config(name, 1).version),
     "watch_config": lambda s, name: first(s.c.watch_config(s.config(name))),
 }
 

@@ -46,12 +46,15 @@ CALLS = {
     "queue_length": Call(lambda c, root: c.queue_length(root + "/queue")),
     "instances": Call(lambda c, root: c.instances(root[1:])),
     "get_config": Call(lambda c, root: c.get_config(root + "/config")),
+    "config_history": Call(lambda c, root: c.config_history(root + "/config")),
     "put": Call(lambda c, root: c.put(root + "/effects/a", ""), writes=True),
     "create": Call(lambda c, root: c.create(root + "/effects/", sequential=True), writes=True),
     "delete": Call(lambda c, root: c.delete(root + "/victim"), writes=True),
     "incr": Call(lambda c, root: c.incr(root + "/effects/a"), writes=True),
     "transaction": Call(lambda c, root: c.transaction(effect(root)), writes=True),
     "enqueue": Call(lambda c, root: c.enqueue(root + "/effects/a", ""), writes=True),
+    "try_enqueue": Call(lambda c, root: c.try_enqueue(root + "/effects/a", ""), writes=True),
+    "rollback_config": Call(lambda c, root: c.rollback_config(root + "/config", 1), writes=True),
     "set_config": Call(lambda c, root: c.set_config(root + "/effects/a", 1), writes=True),
     "lock": Call(lambda c, root: c.lock(root + "/line"), "hold", True),
     "compatible": Call(lambda c, root: c.lock(root + "/line", compatible="kazoo"), "hold", True),
@@ -178,7 +181,8 @@ class Trial:
             return len(items)
         if "/effects/a" in nodes:
             return nodes["/effects/a"].stat.version + 1
-        return nodes["/effects"].stat.num_children + ("/victim" not in nodes)
+        changed = ("/victim" not in nodes) + nodes["/config"].stat.version
+        return nodes["/effects"].stat.num_children + changed
 
     async def check(self) -> None:
         error = asyncio.CancelledError() if self.task.cancelled() else self.task.exception()

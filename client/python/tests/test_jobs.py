@@ -174,3 +174,9 @@ def test_wait_for_tokens_sends_a_long_request_only_if_overtaken(
     transport = Mock(call=AsyncMock(side_effect=[Mock(body=body) for body in bodies]))
     asyncio.run(_limiter.RateLimiter(lambda: transport, "busy", 1, 1).wait())
     assert [call.args[0].wait for call in transport.call.call_args_list] == want
+
+
+def test_try_enqueue_reports_a_duplicate(client: Client) -> None:
+    first, second = (client.try_enqueue("tried", "", key="k") for _ in range(2))
+    assert first and not second
+    assert (first, second) == ((first.id, True), (first.id, False))

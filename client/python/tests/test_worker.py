@@ -38,6 +38,7 @@ from coxswain import Client, aio
         {"retry_delay": 2, "max_retry_delay": 1},
         {"max_retry_delay": 0.5},
         {"stop_timeout": -1},
+        {"timeout": -1},
         {"stop": True},
         {"stop": asyncio.Event()},
     ],
@@ -444,3 +445,36 @@ def test_signal_that_another_thread_receives_ends_the_worker(cluster: Cluster, c
             client.consume("signalled", print, concurrency=concurrency)
     finally:
         signal.signal(signal.SIGUSR1, before)
+
+
+@in_loop
+async def test_timed_out_handler_keeps_its_slot(cluster: Cluster) -> None:
+    async def handle(job: aio.Item) -> None:
+        started.append(job.text)
+        if job.text == "next":
+            return stop.set()
+        with suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+        with pytest.raises(coxswain.HoldLost, match="timed out"):
+            await job.ack()
+        while await client.exists(job.node):
+            pass
+        async with client.take("slow", timeout=0) as waiting:  # the worker has not taken it
+            started.append("left " + waiting.text)
+
+    started: list[str] = []
+    stop = asyncio.Event()
+    async with aio.Client(cluster.addresses) as client:
+        await client.transaction(*(coxswain.op.enqueue("slow", text) for text in ("slow", "next")))
+        await client.consume("slow", handle, timeout=0.05, retry_delay=600, stop=stop)
+    assert started == ["slow", "left next", "next"]
+
+
+def test_handler_that_ignores_its_timeout_stops_the_worker(client: Client) -> None:
+    id, ended = client.enqueue("hung", ""), threading.Event()
+    with pytest.raises(coxswain.Error, match=f"{id} ignores its timeout"):
+        client.consume("hung", lambda _: ended.wait(), timeout=0.05, stop_timeout=0.05, max_attempts=1)
+    ended.set()
+    while not (failed := client.failed_jobs("hung")):
+        pass
+    assert [each.error for each in failed[0].errors] == ["TimeoutError: the handler timed out after 0.05s"]

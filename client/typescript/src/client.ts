@@ -1,6 +1,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 
 import { Cache } from "./cache.js";
+import { type Config, type ConfigVersion, configOf, configText, validConfigs, versionOf } from "./configs.js";
 import { Contender, type Target } from "./contender.js";
 import { deleteAll } from "./deletion.js";
 import { ClosedError, NoNodeError, WaitTimeoutError } from "./errors.js";
@@ -19,7 +20,7 @@ import { type Options, Settings } from "./settings.js";
 import type { State } from "./state.js";
 import { Transport, nodeResource, recipeResource, resource } from "./transport.js";
 import { checkOptions, ifMatch, instancesOf, leaderOf, nodeOf, parseClaims, statOf, toBytes } from "./values.js";
-import type { Claim, Config, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, WatchEvent } from "./values.js";
+import type { Claim, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, WatchEvent } from "./values.js";
 import { type Read, Watch, changes, follow, pages, readableTree, tree } from "./watch.js";
 import { Worker } from "./worker.js";
 
@@ -257,6 +258,12 @@ export class Client {
     return (await this.#apply(op.enqueue(queue, data, options), { signal })).path;
   }
 
+  /** Like {@link enqueue}, but also reports whether the job was added, which a duplicate is not. */
+  async tryEnqueue(queue: string, data: Data, { signal, ...options }: CallOptions & op.EnqueueOptions = {}): Promise<{ id: string; added: boolean }> {
+    const { path, existed } = await this.#apply(op.enqueue(queue, data, options), { signal });
+    return { id: path, added: !existed };
+  }
+
   /**
    * Removes a waiting, delayed or failed job. Rejects with NoNodeError if it is gone, and NodeExistsError if it
    * is claimed. With `ifData`, an item that has other data counts as gone.
@@ -363,26 +370,26 @@ export class Client {
   /** Stores a JSON value as a new version. With `ifZxid` it rejects with a ConflictError unless that one is current. */
   async setConfig<T>(name: string, value: T, options: CallOptions & { ifZxid?: bigint; comment?: string } = {}): Promise<Config<T>> {
     const { ifZxid, comment, signal } = checkOptions(options, "ifZxid comment signal");
-    const body = JSON.stringify(value, (_, field: unknown) => {
-      if (typeof field === "number" && !Number.isFinite(field)) throw new RangeError(`JSON cannot represent ${field}`); // it would be null
-      return field;
-    });
-    const headers = ifMatch(ifZxid);
-    const request = { method: "PUT", path: recipeResource("config", name), query: { comment }, body, headers, signal };
-    const { version, zxid } = (await this.#transport.write(request)).body;
-    return { value, version, zxid: BigInt(zxid) };
+    const request = { method: "PUT", path: recipeResource("config", name), query: { comment }, body: configText(value), headers: ifMatch(ifZxid), signal };
+    return configOf((await this.#transport.write(request)).body, value);
   }
 
-  /** Yields the current value and each new one. While it is absent or invalid, it warns and waits. */
+  /** Lists the retained versions, newest first. */
+  async configHistory<T = unknown>(name: string, { signal }: CallOptions = {}): Promise<ConfigVersion<T>[]> {
+    return (await this.#read(recipeResource("config", name), { query: { history: true }, signal })).versions.map(versionOf<T>);
+  }
+
+  /** Like {@link setConfig}, with the value of an earlier version. Rejects with a NoNodeError unless that is retained. */
+  async rollbackConfig<T = unknown>(name: string, version: number, options: CallOptions & { ifZxid?: bigint; comment?: string } = {}): Promise<Config<T>> {
+    const { ifZxid, comment, signal } = checkOptions(options, "ifZxid comment signal");
+    const request = { method: "POST", path: recipeResource("config", name), query: { rollback: version, comment }, headers: ifMatch(ifZxid), signal };
+    const value = await this.#read(request.path, { query: { version }, signal });
+    return configOf((await this.#transport.write(request)).body, value);
+  }
+
+  /** Yields the last valid value and each new one. It warns about an absent or invalid value. */
   watchConfig<T = unknown>(name: string, options: CallOptions = {}): Watch<Config<T>> {
-    return new Watch((signal) => this.#validConfigs<T>(name, signal), options.signal);
-  }
-
-  async *#validConfigs<T>(name: string, signal: AbortSignal): AsyncGenerator<Config<T>, void> {
-    for await (const { error, value, version, zxid } of follow(this.#transport, recipeResource("config", name), (body) => body, { recovers: true, signal })) {
-      if (error) this.#transport.settings.warn(`configuration ${name}: ${error}`);
-      else yield { value, version, zxid: BigInt(zxid) };
-    }
+    return new Watch((signal) => validConfigs<T>(this.#transport, name, signal), options.signal);
   }
 
   #contender(target: Target): Contender {

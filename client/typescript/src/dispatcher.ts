@@ -46,7 +46,7 @@ interface Listener {
 export class Dispatcher {
   readonly running = new Set<Job>();
   readonly #finished: Finish[] = []; // for the next request
-  #stalled = 0; // slots of jobs that are being released, or that wait after a rejection
+  #stalled = 0; // slots of jobs that are being released, wait after a rejection or have timed out
   #finishing = 0; // requests in flight
   #taking = false;
   #obstructed = false; // the cluster refuses to say what a request has claimed
@@ -101,7 +101,7 @@ export class Dispatcher {
   /** Returns job to the queue, which uses an attempt. Unlike a batch, that works at any of the cluster's limits. */
   release(job: Job, afterPause = false): void {
     job.grant.ending = false;
-    this.#stall(afterPause ? rejectionPause : 0, () => job.contender.release());
+    this.stall(sleep(afterPause ? rejectionPause : 0).then(() => job.contender.release()));
     this.free(job);
   }
 
@@ -118,14 +118,13 @@ export class Dispatcher {
     this.wake();
   }
 
-  #stall(ms: number, then: () => unknown): void {
+  /** Occupies a slot until work ends. */
+  stall(work: Promise<unknown>): void {
     this.#stalled++;
-    void sleep(ms)
-      .then(then)
-      .finally(() => {
-        this.#stalled--;
-        this.wake();
-      });
+    void work.finally(() => {
+      this.#stalled--;
+      this.wake();
+    });
   }
 
   #dispatch(): void {
@@ -228,7 +227,7 @@ export class Dispatcher {
     if (state === "held") {
       // A switch-over waits for claims, so their holders must not wait for the switch-over.
       const temporary = [429, 503, 504].includes(problem.status) && problem.reason !== "read-only";
-      if (temporary && !job.grant.loss) this.#stall(retryMin, () => this.#finished.push(finish));
+      if (temporary && !job.grant.loss) this.stall(sleep(retryMin).then(() => this.#finished.push(finish)));
       else this.#giveUp(job, problem.detail);
       return;
     }

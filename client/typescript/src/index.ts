@@ -1,5 +1,6 @@
 export type { Cache } from "./cache.js";
 export { Client } from "./client.js";
+export type { Config, ConfigVersion } from "./configs.js";
 export * from "./errors.js";
 export { Hold } from "./hold.js";
 export { Item } from "./item.js";
@@ -13,5 +14,5 @@ export { Registration } from "./registration.js";
 export type { InstanceOptions } from "./registration.js";
 export type { Options } from "./settings.js";
 export type { State } from "./state.js";
-export type { Claim, Config, Data, Instance, Leader, Node, Outcome, Payload, Result, Stat, WatchEvent } from "./values.js";
+export type { Claim, Data, Instance, Leader, Node, Outcome, Payload, Result, Stat, WatchEvent } from "./values.js";
 export type { Watch } from "./watch.js";

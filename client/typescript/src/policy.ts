@@ -21,9 +21,14 @@ export interface WorkerOptions {
   stop?: AbortSignal;
   /** How long they may take; by default 25 s. Then their signals abort, and they return to the queue without using an attempt. */
   stopTimeoutMs?: number;
+  /**
+   * How long one attempt may take; by default there is no limit. The job's signal then aborts, and its attempt
+   * fails. If the handler is still running `stopTimeoutMs` later, `consume` rejects.
+   */
+  timeoutMs?: number;
 }
 
-const names = ["concurrency", "maxAttempts", "failedQueue", "retryDelayMs", "maxRetryDelayMs", "stop", "stopTimeoutMs", "signal"];
+const names = ["concurrency", "maxAttempts", "failedQueue", "retryDelayMs", "maxRetryDelayMs", "stop", "stopTimeoutMs", "timeoutMs", "signal"];
 const defaultRetryDelay = 1000;
 const defaultStopTimeout = 25_000; // Kubernetes kills a process after 30 s
 const delayMax = 2 ** 40 - 1; // the server's limit, about 34 years
@@ -35,6 +40,8 @@ export class Policy {
   readonly query: Query;
   readonly concurrency: number;
   readonly stopTimeoutMs: number;
+  /** 0 means no limit. */
+  readonly timeoutMs: number;
 
   constructor(queue: string, options: WorkerOptions, warn: (message: string) => void) {
     for (const name of Object.keys(options)) {
@@ -57,6 +64,7 @@ export class Policy {
     };
     this.concurrency = count("concurrency", options.concurrency) ?? 1;
     this.stopTimeoutMs = duration("stopTimeoutMs", options.stopTimeoutMs, 0, Infinity) ?? defaultStopTimeout;
+    this.timeoutMs = duration("timeoutMs", options.timeoutMs, 0, Infinity) ?? 0;
   }
 }
 

@@ -42,6 +42,7 @@ export class Grant {
   /** It belongs to a worker, whose last write must outlast throttling. */
   isJob = false;
   #scope?: Scope;
+  #reason = ""; // why it has ended, unless it was lost
 
   constructor(
     readonly session: Session,
@@ -75,10 +76,11 @@ export class Grant {
     this.loss ??= this.error(reason);
   }
 
-  end(): void {
+  end(reason = "it was released"): void {
     this.session.forget(this);
     if (this.ended) return;
     this.ended = true;
+    this.#reason = reason;
     if (this.loss) this.onLoss?.();
     this.onLoss = undefined;
     this.#abort();
@@ -91,7 +93,7 @@ export class Grant {
   }
 
   #abort(): void {
-    if (this.#scope?.signal.aborted === false) this.#scope.abort(this.loss ?? this.error("it was released"));
+    if (this.#scope?.signal.aborted === false) this.#scope.abort(this.loss ?? this.error(this.#reason));
   }
 
   error(reason: string): HoldLostError {

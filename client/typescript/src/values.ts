@@ -87,13 +87,6 @@ export interface Instance {
   readonly metadata: Record<string, string>;
 }
 
-export interface Config<T = unknown> {
-  readonly value: T;
-  readonly version: number;
-  /** Pass it to `setConfig` for a compare-and-swap. */
-  readonly zxid: bigint;
-}
-
 /** A response body, whose shape the OpenAPI document specifies. */
 // eslint-disable-next-line @typescript-eslint/no-explicit-any
 export type Json = any;

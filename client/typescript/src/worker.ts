@@ -3,14 +3,15 @@
 
 import { inspect } from "node:util";
 import { Dispatcher, type Job, suspectPause } from "./dispatcher.js";
-import { HoldLostError } from "./errors.js";
+import { CoxswainError, HoldLostError } from "./errors.js";
 import { Item } from "./item.js";
 import { Policy, type WorkerOptions } from "./policy.js";
 import { errorText } from "./queues.js";
 import type { Sessions } from "./session.js";
-import { Scope, atMost, onAbort, until } from "./signals.js";
+import { Scope, atMost, onAbort, sleep, until } from "./signals.js";
 
 const releaseWait = 3000; // for the last requests of a stop, which then continue in the background
+const writeCheck = 10; // between looks at a job whose handler has a write in flight that would end it
 
 /** Wraps what was thrown, which may be undefined. */
 interface Failure {
@@ -42,10 +43,7 @@ export class Worker {
     this.#stopping = new Scope(this.#aborted.signal, options.stop);
     this.#dispatcher = new Dispatcher(sessions, this.#policy, this.#stopping.signal, {
       start: (job) => void this.#process(job),
-      fail: (error) => {
-        this.#failure = { error };
-        this.#stopping.abort();
-      },
+      fail: (error) => this.#fail(error),
     });
   }
 
@@ -63,6 +61,11 @@ export class Worker {
     this.#aborted.detach();
     if (this.#failure) throw this.#failure.error;
     this.options.signal?.throwIfAborted();
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= { error };
+    this.#stopping.abort();
   }
 
   /** Waits up to stopTimeoutMs for the running jobs, and for those that a take in flight may bring. */
@@ -97,11 +100,15 @@ export class Worker {
     if (suspect) this.#warn(`job ${job.id} was interrupted before; taking no other while it runs, for up to ${suspectPause} ms`);
     const item = new Item(job.contender, job.grant, this.#aborted.signal);
     let failure: Failure | undefined;
+    const handling = this.#policy.timeoutMs > 0 ? new Scope(this.#aborted.signal) : undefined;
+    if (handling) this.#timeOut(job, item, handling.signal).catch(() => {}); // it throws when the handler ends
     try {
       await item.enter(this.handle);
     } catch (error) {
       failure = { error };
     }
+    handling?.detach();
+    handling?.abort();
     if (item.lastWrite) {
       // The handler may have left that write in flight.
       const writeError = await item.lastWrite.catch((error: unknown) => error);
@@ -110,6 +117,18 @@ export class Worker {
       }
     }
     if (this.#dispatcher.running.has(job)) this.#finish(job, item, failure);
+  }
+
+  /** Fails the attempt after timeoutMs, and later the worker, unless ended aborts first. */
+  async #timeOut(job: Job, item: Item, ended: AbortSignal): Promise<void> {
+    const { timeoutMs, stopTimeoutMs } = this.#policy;
+    await sleep(timeoutMs, ended);
+    while (job.grant.ending) await sleep(writeCheck, ended);
+    const error = `the handler timed out after ${timeoutMs / 1000}s`;
+    const hung = () => this.#fail(new CoxswainError(`the handler of ${job.id} ignores its timeout`));
+    this.#dispatcher.stall(sleep(stopTimeoutMs, ended).then(hung, () => {})); // the handler still uses its slot
+    this.#finish(job, item, { error });
+    job.grant.end(error);
   }
 
   #finish(job: Job, item: Item, failure: Failure | undefined): void {

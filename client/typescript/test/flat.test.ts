@@ -59,6 +59,13 @@ function rescheduled(reentrant: boolean): Call {
   return (name, o) => resume(() => client.lock(name, schedule, { ...o, reentrant }));
 }
 
+function consumeOne(timeoutMs?: number): Call {
+  return async (name, o) => {
+    const stopping = new AbortController();
+    await client.consume(await queue(name), (job) => (stopping.abort(), job.signal), { ...o, timeoutMs, stop: stopping.signal });
+  };
+}
+
 /** A key starts with the method of Client that it covers. */
 const calls: Record<string, Call> = {
   addListener: async () => client.addListener(() => {})(),
@@ -98,14 +105,13 @@ const calls: Record<string, Call> = {
   leader: (name, o) => client.leader(name, o),
   watchLeader: (name, o) => first(client.watchLeader(name, o)),
   enqueue: (name, o) => client.enqueue(name, "", o),
+  tryEnqueue: (name, o) => client.tryEnqueue(name, "", { ...o, key: "k" }),
   cancel: async (name, o) => client.cancel(name, await rival.enqueue(name, ""), o),
   queueLength: (name, o) => client.queueLength(name, o),
   take: async (name, o) => client.take(await queue(name), (item) => item.retry(600_000), o),
   "take, timing out": (name, o) => timesOut(client.take(name, nothing, { ...o, timeoutMs: 1 })),
-  consume: async (name, o) => {
-    const stopping = new AbortController();
-    await client.consume(await queue(name), (job) => (stopping.abort(), job.signal), { ...o, stop: stopping.signal });
-  },
+  consume: consumeOne(),
+  "consume, with a timeout": consumeOne(600_000),
   failedJobs: (name, o) => client.failedJobs(name, o),
   requeue: async (name, o) => client.requeue(name, await rival.take(await queue(name), (job) => job.fail("").then(() => job.id)), o),
   pauseQueue: (name, o) => client.pauseQueue(name, o),
@@ -121,6 +127,8 @@ const calls: Record<string, Call> = {
   watchInstances: (name, o) => first(client.watchInstances(name, o)),
   getConfig: async (name, o) => client.getConfig(await config(name), o),
   setConfig: (name, o) => client.setConfig(name, 1, o),
+  configHistory: (name, o) => client.configHistory(name, o),
+  rollbackConfig: async (name, o) => client.rollbackConfig(name, (await rival.setConfig(name, 1)).version, o),
   watchConfig: async (name, o) => first(client.watchConfig(await config(name), o)),
   close: async (name, o) => {
     await using other = new Client({ servers });

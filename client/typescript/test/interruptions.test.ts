@@ -27,6 +27,7 @@ const reads: Record<string, Start> = {
   queueLength: (c, root, o) => c.queueLength(`${root}/queue`, o),
   instances: (c, root, o) => c.instances(root.slice(1), o),
   getConfig: (c, root, o) => c.getConfig(`${root}/config`, o),
+  configHistory: (c, root, o) => c.configHistory(`${root}/config`, o),
   watch: (c, root, o) => c.watch(root, { recursive: true, ...o }).next(),
   watchLeader: (c, root, o) => c.watchLeader(`${root}/line`, o).next(),
   watchInstances: (c, root, o) => c.watchInstances(root.slice(1), o).next(),
@@ -43,6 +44,8 @@ const writes: Record<string, Start> = {
   incr: (c, root, o) => c.incr(`${root}/effects/a`, 1, o),
   transaction: (c, root, o) => c.transaction([effect(root)], o),
   enqueue: (c, root, o) => c.enqueue(`${root}/effects/a`, "", o),
+  tryEnqueue: (c, root, o) => c.tryEnqueue(`${root}/effects/a`, "", o),
+  rollbackConfig: (c, root, o) => c.rollbackConfig(`${root}/config`, 1, o),
   setConfig: (c, root, o) => c.setConfig(`${root}/effects/a`, 1, o),
 };
 const holds: Record<string, Start> = {
@@ -73,7 +76,7 @@ async function effects(observer: Client, root: string): Promise<number> {
   const items = [...nodes.keys()].filter((path) => path.startsWith("/effects/a/items/"));
   if (items.length > 0) return items.length;
   const single = nodes.get("/effects/a");
-  return single ? single.version + 1 : nodes.get("/effects")!.numChildren + Number(!nodes.has("/victim"));
+  return single ? single.version + 1 : nodes.get("/effects")!.numChildren + Number(!nodes.has("/victim")) + nodes.get("/config")!.version;
 }
 
 /** Deletes the nodes that the call owns, and returns the zxid at which it did, or 0. */

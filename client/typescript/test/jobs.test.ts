@@ -163,3 +163,9 @@ test("a wait for tokens sends a long request only if it is overtaken", async (t)
     assert.deepEqual(waits, [20_000, 20_000, long]);
   }
 });
+
+test("tryEnqueue reports a duplicate", async () => {
+  await using client = connect();
+  const { id, added } = await client.tryEnqueue("tried", "", { key: "k" });
+  assert.deepEqual([added, await client.tryEnqueue("tried", "", { key: "k" })], [true, { id, added: false }]);
+});

@@ -23,6 +23,7 @@ test("bad options are rejected", async () => {
     { retryDelayMs: 2, maxRetryDelayMs: 1 },
     { maxRetryDelayMs: 500 },
     { stopTimeoutMs: -1 },
+    { timeoutMs: -1 },
     { stop: new AbortController() },
   ]) {
     await assert.rejects(client.consume("q", () => {}, options as WorkerOptions), /^(Type|Range)Error/, JSON.stringify(options));
@@ -126,4 +127,30 @@ test("handlers that block the event loop do not lose their batch", async () => {
   await client.consume("blocking", handle, { concurrency: jobs, stop: stopping.signal });
   assert.deepEqual(valid, Array(jobs).fill(true));
   assert.equal(await client.queueLength("blocking"), 0);
+});
+
+test("a handler that has timed out keeps its slot", async () => {
+  await using client = connect();
+  const [stopping, started] = [new AbortController(), [] as string[]];
+  await client.transaction(["slow", "next"].map((text) => op.enqueue("slow", text)));
+  const handle = async (job: Item) => {
+    started.push(job.text);
+    if (job.text === "next") return stopping.abort();
+    await assert.rejects(job.sleep(), /timed out/);
+    await assert.rejects(job.ack(), /timed out/);
+    while (await client.exists(job.node));
+    await client.take("slow", (waiting) => started.push(`left ${waiting.text}`), { timeoutMs: 0 }); // the worker has not taken it
+  };
+  await client.consume("slow", handle, { timeoutMs: 50, retryDelayMs: 600_000, stop: stopping.signal });
+  assert.deepEqual(started, ["slow", "left next", "next"]);
+});
+
+test("a handler that ignores its timeout stops the worker", async () => {
+  await using client = connect();
+  const id = await client.enqueue("hung", "");
+  const consumed = client.consume("hung", () => new Promise(() => {}), { timeoutMs: 50, stopTimeoutMs: 50, maxAttempts: 1 });
+  await assert.rejects(consumed, new RegExp(`${id} ignores its timeout`));
+  let failed;
+  while (!([failed] = await client.failedJobs("hung")).length);
+  assert.deepEqual(failed!.errors.map(({ error }) => error), ["the handler timed out after 0.05s"]);
 });
