@@ -76,8 +76,8 @@ func TestReplyLostAfterTheCommit(t *testing.T) {
 	})
 }
 
-// TestLeaderIsCutOff: the leader is alone behind a partition. A client that can reach only this server waits, one that can
-// reach all goes on with the majority, and when the partition is over what has waited is done.
+// TestLeaderIsCutOff isolates the leader. A client that reaches only that server waits, and its write
+// completes after the partition. A client that reaches all servers continues with the majority.
 func TestLeaderIsCutOff(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3)
@@ -87,8 +87,14 @@ func TestLeaderIsCutOff(t *testing.T) {
 		must(t, err)
 
 		cluster.Partition([]int{leader}, others(cluster, leader))
+		// The caller keeps waiting, because an abandoned write is not resent after a reconnect.
+		written := make(chan error, 1)
+		go func() {
+			_, err := stranded.Set(t.Context(), "/n", []byte("minority"))
+			written <- err
+		}()
 		// It is sent, because the server takes clients for as long as its lease lasts.
-		if _, err := stranded.Set(within(t, 500*time.Millisecond), "/n", []byte("minority")); !errors.Is(err, context.DeadlineExceeded) || client.NotApplied(err) {
+		if _, _, err := stranded.Create(within(t, 500*time.Millisecond), "/other", nil); !errors.Is(err, context.DeadlineExceeded) || client.NotApplied(err) {
 			t.Errorf("a write on the minority's side: %v", err)
 		}
 		if next := cluster.Leader(); next == leader {
@@ -98,7 +104,7 @@ func TestLeaderIsCutOff(t *testing.T) {
 		must(t, err)
 
 		cluster.Heal()
-		must(t, stranded.Sync(t.Context())) // behind the write, which nobody waits for any more
+		must(t, <-written)
 		node, err := c.Get(t.Context(), "/n")
 		must(t, err)
 		if string(node.Data) != "minority" || node.Stat.Version != 2 {
