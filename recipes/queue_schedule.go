@@ -1,12 +1,12 @@
 package recipes
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,6 +29,9 @@ const scheduleOverdue = time.Minute
 //	/jobs/items/~schedule.NAME.def       the rule
 //	/jobs/items/~schedule.NAME.def/data  the data and ACL of its items
 //	/jobs/items/~next.SECONDS.NAME.at    the cursor: its next due time
+//
+// Outside UTC, a cursor's data is the offset in seconds with which its time was computed, because
+// hosts can have different zone data.
 const (
 	rulePrefix   = queueitem.OwnPrefix + "schedule."
 	ruleSuffix   = ".def"
@@ -42,6 +45,20 @@ type scheduleRule struct {
 	Zone      string `json:"zone"`
 	Priority  int    `json:"priority"`
 	RunMissed bool   `json:"run_missed,omitempty"`
+	Written   string `json:"written,omitempty"` // the caller's expression, if Cron differs from it
+}
+
+// calendar returns the rule's due times. A host whose data lacks the zone keeps the cursor's offset.
+func (r scheduleRule) calendar(cursor time.Time) (calendar.Calendar, error) {
+	zone, err := calendar.Zone(r.Zone)
+	if err != nil {
+		if cursor.Location() == time.UTC {
+			return calendar.Calendar{}, err
+		}
+		slog.Warn("coxswain: a schedule keeps its last UTC offset; update this host's time zone data", "zone", r.Zone)
+		zone = cursor.Location()
+	}
+	return calendar.Parse(r.Cron, zone)
 }
 
 // A ScheduleOption configures [Queue.Schedule]. It is [Priority] or [RunMissed].
@@ -61,6 +78,8 @@ func (q *Queue) rulePath(name string) string {
 	return nodepath.Join(q.items(), rulePrefix+name+ruleSuffix)
 }
 
+func (q *Queue) dataPath(name string) string { return nodepath.Join(q.rulePath(name), ruleDataName) }
+
 func (q *Queue) cursorPath(name string, due time.Time) string {
 	return nodepath.Join(q.items(), fmt.Sprintf("%s%0*d.%s%s", cursorPrefix, queueitem.DueDigits, due.Unix(), name, cursorSuffix))
 }
@@ -69,7 +88,20 @@ func (q *Queue) cursorPath(name string, due time.Time) string {
 // than the one that reads it. An import can add a second cursor, and IfAbsent merges the two when the
 // earlier one catches up.
 func (q *Queue) cursorOp(name string, due time.Time) client.Op {
-	return client.CreateOp(q.cursorPath(name, due), nil, client.IfAbsent(), client.WithACL(access.List{}))
+	var data []byte
+	if _, offset := due.Zone(); due.Location() != time.UTC {
+		data = strconv.AppendInt(nil, int64(offset), 10)
+	}
+	return client.CreateOp(q.cursorPath(name, due), data, client.IfAbsent(), client.WithACL(access.List{}))
+}
+
+// withOffset returns due in the offset that its cursor's data records, or else in UTC.
+func withOffset(due time.Time, data []byte) time.Time {
+	offset, err := strconv.Atoi(string(data))
+	if err != nil {
+		return due.UTC()
+	}
+	return due.In(time.FixedZone("", offset))
 }
 
 // parseCursor is the inverse of [Queue.cursorPath] for a node's name.
@@ -84,7 +116,7 @@ func parseCursor(node string) (name string, due time.Time, ok bool) {
 // Schedule adds an item with the given data for each due time of a cron expression. The expression
 // has five fields, or six with seconds first, or is a descriptor such as @daily. zone is an IANA
 // name such as Europe/Berlin, or empty for UTC. A time of day runs once even if the clocks repeat or
-// skip it.
+// skip it, or if hosts have different zone data.
 //
 // Consumers add the items when they take or wait, so a queue without consumers does not grow. Each
 // due time gets at most one item, whose ID derives from name and that time; see [Delivery.Due].
@@ -97,7 +129,7 @@ func (q *Queue) Schedule(ctx context.Context, name, cron, zone string, data []by
 	for _, option := range options {
 		option.forSchedule(&o)
 	}
-	times, err := calendar.Parse(cron, zone)
+	times, stored, err := calendar.New(cron, zone)
 	switch {
 	case err != nil:
 	case o.keyed:
@@ -110,15 +142,24 @@ func (q *Queue) Schedule(ctx context.Context, name, cron, zone string, data []by
 	if err != nil {
 		return &Error{Op: "schedule", Path: q.path, Err: client.ErrBadArguments, Detail: err.Error()}
 	}
-	rule, _ := json.Marshal(scheduleRule{cron, cmp.Or(zone, "UTC"), o.priority, o.runMissed}) // the type is always encodable
-	return failed("schedule", q.path, q.replaceSchedule(ctx, name, func(oldRule []byte, due time.Time) ([]client.Op, error) {
-		now, err := q.serverTime(ctx)
-		if due.IsZero() || due.After(now) && !bytes.Equal(oldRule, rule) {
-			due = times.Next(now)
+	rule := scheduleRule{Cron: stored, Zone: cmp.Or(zone, "UTC"), Priority: o.priority, RunMissed: o.runMissed}
+	if stored != cron {
+		rule.Written = cron
+	}
+	encoded, _ := json.Marshal(rule) // the type is always encodable
+	return failed("schedule", q.path, q.replaceSchedule(ctx, name, func(old scheduleRule, due time.Time) (_ []client.Op, err error) {
+		if due.IsZero() || old.Cron != rule.Cron || old.Zone != rule.Zone {
+			var now time.Time
+			now, err = q.serverTime(ctx)
+			if due.IsZero() || due.After(now) {
+				due = times.Next(now)
+			} else if old.Zone != rule.Zone {
+				due = due.UTC() // its offset is not one of the new zone
+			}
 		}
 		return []client.Op{
-			client.CreateOp(q.rulePath(name), rule, client.ContainerParents()),
-			client.CreateOp(nodepath.Join(q.rulePath(name), ruleDataName), data),
+			client.CreateOp(q.rulePath(name), encoded, client.ContainerParents()),
+			client.CreateOp(q.dataPath(name), data),
 			q.cursorOp(name, due),
 		}, err
 	}))
@@ -129,7 +170,7 @@ func (q *Queue) Unschedule(ctx context.Context, name string) error {
 	if err := validateScheduleName(name); err != nil {
 		return &Error{Op: "unschedule", Path: q.path, Err: client.ErrBadArguments, Detail: err.Error()}
 	}
-	return failed("unschedule", q.path, q.replaceSchedule(ctx, name, func([]byte, time.Time) ([]client.Op, error) { return nil, nil }))
+	return failed("unschedule", q.path, q.replaceSchedule(ctx, name, func(scheduleRule, time.Time) ([]client.Op, error) { return nil, nil }))
 }
 
 func validateScheduleName(name string) error {
@@ -141,25 +182,25 @@ func validateScheduleName(name string) error {
 
 // replaceSchedule deletes a schedule's nodes and applies the operations that build returns for its
 // rule and next due time, which are zero if it does not exist.
-func (q *Queue) replaceSchedule(ctx context.Context, name string, build func(rule []byte, due time.Time) ([]client.Op, error)) error {
+func (q *Queue) replaceSchedule(ctx context.Context, name string, build func(scheduleRule, time.Time) ([]client.Op, error)) error {
 	for retry := newBackoff(); ; {
 		ops := []client.Op{client.AbsentOp(q.rulePath(name))}
-		rule, err := q.c.Get(ctx, q.rulePath(name), linearizable)
+		var rule scheduleRule
+		var cursors []time.Time
+		stored, err := q.c.Get(ctx, q.rulePath(name), linearizable)
 		if err == nil {
-			ops[0] = client.DeleteTreeOp(q.rulePath(name), client.IfCzxid(rule.Stat.Czxid))
-		} else if !errors.Is(err, client.ErrNoNode) {
+			ops[0] = client.DeleteTreeOp(q.rulePath(name), client.IfCzxid(stored.Stat.Czxid))
+			_ = json.Unmarshal(stored.Data, &rule) // a damaged schedule can be replaced
+			cursors, err = q.cursorsOf(ctx, name, rule)
+		}
+		if err != nil && !errors.Is(err, client.ErrNoNode) {
 			return err
 		}
 		var next time.Time
-		for cursor, err := range q.children(ctx, cursorPrefix, local) {
-			if err != nil {
-				return err
-			}
-			if other, due, ok := parseCursor(cursor.Name); ok && other == name {
-				ops, next = append(ops, client.DeleteOp(q.cursorPath(name, due))), due
-			}
+		for _, next = range cursors {
+			ops = append(ops, client.DeleteOp(q.cursorPath(name, next)))
 		}
-		creates, err := build(rule.Data, next)
+		creates, err := build(rule, next)
 		if err != nil {
 			return err
 		}
@@ -170,6 +211,26 @@ func (q *Queue) replaceSchedule(ctx context.Context, name string, build func(rul
 			return err
 		}
 	}
+}
+
+// cursorsOf returns the times of a schedule's cursors. It lists the cursors of all schedules only if
+// this one's is not where its rule predicts.
+func (q *Queue) cursorsOf(ctx context.Context, name string, rule scheduleRule) (cursors []time.Time, _ error) {
+	if times, err := rule.calendar(time.Time{}); err == nil {
+		due := times.Next(time.Now())
+		if cursor, err := q.c.Get(ctx, q.cursorPath(name, due), local); err == nil {
+			return []time.Time{withOffset(due, cursor.Data)}, nil
+		}
+	}
+	for cursor, err := range q.children(ctx, cursorPrefix, local, client.WithData()) {
+		if err != nil {
+			return nil, err
+		}
+		if other, due, ok := parseCursor(cursor.Name); ok && other == name {
+			cursors = append(cursors, withOffset(due, cursor.Data))
+		}
+	}
+	return cursors, nil
 }
 
 // serverTime reads the wall clock of a server, with a write that leaves nothing.
@@ -206,7 +267,7 @@ func (q *Queue) Schedules(ctx context.Context) (schedules []ScheduleInfo, _ erro
 		var rule scheduleRule
 		_ = json.Unmarshal(node.Data, &rule) // a damaged schedule is listed too, and becomes overdue
 		name := strings.TrimSuffix(strings.TrimPrefix(node.Name, rulePrefix), ruleSuffix)
-		schedules = append(schedules, ScheduleInfo{name, rule.Cron, rule.Zone, rule.Priority, rule.RunMissed, time.UnixMilli(node.Stat.CtimeMS)})
+		schedules = append(schedules, ScheduleInfo{name, cmp.Or(rule.Written, rule.Cron), rule.Zone, rule.Priority, rule.RunMissed, time.UnixMilli(node.Stat.CtimeMS)})
 	}
 	if len(schedules) == 0 {
 		return nil, nil

@@ -6,19 +6,25 @@ import (
 	"errors"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	"github.com/coxswain-io/coxswain/internal/clientside/calendar"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 	"github.com/coxswain-io/coxswain/internal/clientside/writekey"
 )
 
 const (
-	// scheduleRunsMax limits the schedules that one take runs before it claims an item.
-	scheduleRunsMax = 16
+	// Before it claims an item, a take runs up to scheduleRunsMax schedules. A transaction has up to
+	// scheduleBatchMax of them, and ends once their data exceeds scheduleBatchBytes.
+	scheduleRunsMax    = 1000
+	scheduleBatchMax   = 100
+	scheduleBatchBytes = 1 << 20
+
+	// scheduleSinglesMax limits the schedules that a take runs one by one after a rejected batch.
+	scheduleSinglesMax = 16
 
 	// scheduleRecheck is the longest a consumer sleeps for a schedule, in case its clock is set.
 	scheduleRecheck = time.Minute
@@ -28,99 +34,179 @@ const (
 	schedulePauseMax = 30 * time.Second
 )
 
+// A dueCursor is the cursor of a schedule that may be due.
+type dueCursor struct {
+	id   cursorID
+	name string
+	due  time.Time // in the offset that the cursor records
+}
+
+// A scheduleRun is one attempt to add the items that are due.
+type scheduleRun struct {
+	*Queue
+	now   time.Time // on a server's clock, so that a worker with a fast clock runs nothing early
+	again time.Time
+}
+
 // runSchedules adds the items that are due, and returns when to call it again, or zero if the queue
-// has no schedule. It fails only if it cannot list the cursors. A server's clock decides what is due,
-// so that a worker with a fast clock cannot run a schedule early.
+// has no schedule or if advancing a cursor wakes the caller. It fails only if it cannot list the
+// cursors.
 func (q *Queue) runSchedules(ctx context.Context) (again time.Time, _ error) {
-	callAt := func(t time.Time) {
-		if again.IsZero() || t.Before(again) {
-			again = t
-		}
+	r := scheduleRun{Queue: q}
+	cursors, err := r.list(ctx)
+	if err != nil || len(cursors) == 0 {
+		return r.again, err
 	}
-	var serverNow time.Time
-	runs := 0
-	for cursor, err := range q.children(ctx, cursorPrefix, local, client.WithStats()) {
+	if r.now, err = q.serverTime(ctx); err != nil {
+		r.backOff(ctx, err, cursors...)
+		return r.again, nil
+	}
+	if early := slices.IndexFunc(cursors, func(c dueCursor) bool { return c.due.After(r.now) }); early >= 0 {
+		r.yield(cursors[early], min(cursors[early].due.Sub(r.now), scheduleRecheck))
+		cursors = cursors[:early]
+	}
+	for ctx := writekey.Without(ctx); len(cursors) > 0; {
+		done, err := r.advance(ctx, cursors[:min(len(cursors), scheduleBatchMax)])
 		if err != nil {
-			return again, err
+			r.advanceSingly(ctx, cursors)
+			break
 		}
-		name, due, ok := parseCursor(cursor.Name)
+		cursors = cursors[done:]
+	}
+	return r.again, nil
+}
+
+func (r *scheduleRun) callAt(t time.Time) {
+	if r.again.IsZero() || t.Before(r.again) {
+		r.again = t
+	}
+}
+
+// instant identifies all cursors that have the given due time.
+func (r *scheduleRun) instant(due time.Time) cursorID {
+	return cursorID{session: r.c.Session().ID, path: r.cursorPath("", due)}
+}
+
+// yield leaves the cursors that are due together with c alone for a while.
+func (r *scheduleRun) yield(c dueCursor, pause time.Duration) {
+	r.callAt(heldCursors.hold(r.instant(c.due), pause))
+}
+
+// backOff holds cursors that cannot advance because of err.
+func (r *scheduleRun) backOff(ctx context.Context, err error, cursors ...dueCursor) {
+	if ctx.Err() != nil {
+		return
+	}
+	slog.Warn("coxswain: cannot add a scheduled job", "queue", r.path, "schedule", cursors[0].name, "error", err)
+	for _, c := range cursors {
+		r.callAt(heldCursors.backOff(c.id))
+	}
+}
+
+// list returns the cursors that are due by the local clock and not held, earliest first.
+func (r *scheduleRun) list(ctx context.Context) (cursors []dueCursor, _ error) {
+	for node, err := range r.children(ctx, cursorPrefix, local, client.WithStats(), client.WithData()) {
+		if err != nil {
+			return nil, err
+		}
+		name, due, ok := parseCursor(node.Name)
 		if !ok {
 			continue
 		}
-		if due.After(time.Now()) || runs == scheduleRunsMax {
-			callAt(due)
+		if due.After(time.Now()) || len(cursors) == scheduleRunsMax {
+			r.callAt(due)
 			break
 		}
-		id := cursorID{q.c.Session().ID, cursor.Stat.Czxid, nodepath.Join(q.items(), cursor.Name)}
+		id := cursorID{r.c.Session().ID, node.Stat.Czxid, nodepath.Join(r.items(), node.Name)}
 		if until := heldCursors.until(id); until.After(time.Now()) {
-			callAt(until)
+			r.callAt(until)
 			continue
 		}
-		runs++
-		if serverNow.IsZero() {
-			serverNow, err = q.serverTime(ctx)
+		if until := heldCursors.until(r.instant(due)); until.After(time.Now()) {
+			r.callAt(until)
+			break
 		}
-		if err == nil && due.After(serverNow) {
-			callAt(heldCursors.hold(id, min(due.Sub(serverNow), scheduleRecheck)))
-			continue
-		}
-		if err == nil {
-			err = q.runSchedule(writekey.Without(ctx), name, due, serverNow)
-		}
-		switch {
-		case err == nil: // creating the next cursor wakes the first consumer
-		case isConflict(err): // another consumer was first, and also handles the other cursors
-			callAt(time.Now().Add(schedulePauseMin))
-			return again, nil
-		case ctx.Err() != nil:
-			return again, nil
-		default:
-			slog.Warn("coxswain: cannot add a scheduled job", "queue", q.path, "schedule", name, "error", err)
-			callAt(heldCursors.backOff(id))
-		}
+		cursors = append(cursors, dueCursor{id, name, withOffset(due, node.Data)})
 	}
-	return again, nil
+	return cursors, nil
 }
 
-// runSchedule adds the item for a due cursor and advances the cursor, in one transaction. Only one
-// consumer can delete the cursor.
-func (q *Queue) runSchedule(ctx context.Context, name string, cursor, now time.Time) error {
-	path := q.rulePath(name)
-	found, _, err := q.c.MultiRead(ctx, []client.ReadOp{client.GetOf(path), client.ExistsOf(nodepath.Join(path, ruleDataName))}, local)
-	if err != nil {
-		return err
+// advanceSingly advances the first cursors in a transaction each, so that one rejected schedule
+// does not stop the others.
+func (r *scheduleRun) advanceSingly(ctx context.Context, cursors []dueCursor) {
+	for i, c := range cursors {
+		if i == scheduleSinglesMax {
+			r.callAt(c.due)
+			return
+		}
+		if _, err := r.advance(ctx, cursors[i:i+1]); isConflict(err) {
+			r.yield(c, schedulePauseMin) // another consumer was first, and also handles the others
+			return
+		} else if err != nil {
+			r.backOff(ctx, err, c)
+		}
 	}
-	stored := found[0]
-	if errors.Is(stored.Err, client.ErrNoNode) { // someone has deleted the rule, but not the cursor
-		_, err = q.c.Multi(ctx, client.AbsentOp(path), client.DeleteOp(q.cursorPath(name, cursor)))
-		return err
-	} else if stored.Err != nil {
-		return stored.Err
+}
+
+// advance adds the items of the first cursors and advances them, in one transaction, and returns
+// their number. Only one consumer can delete a cursor.
+func (r *scheduleRun) advance(ctx context.Context, cursors []dueCursor) (done int, _ error) {
+	var reads []client.ReadOp
+	for _, c := range cursors {
+		reads = append(reads, client.GetOf(r.rulePath(c.name)), client.ExistsOf(r.dataPath(c.name)))
+	}
+	found, _, err := r.c.MultiRead(ctx, reads, local)
+	if err != nil {
+		return 0, err
+	}
+	var absent, moves, copies []client.Op
+	for size := int64(0); done < len(cursors) && size <= scheduleBatchBytes; done++ {
+		c, rule, data := cursors[done], found[2*done], found[2*done+1]
+		moves = append(moves, client.DeleteOp(c.id.path))
+		if errors.Is(rule.Err, client.ErrNoNode) { // someone has deleted the rule, but not the cursor
+			moves = append(moves, client.AbsentOp(r.rulePath(c.name)))
+			continue
+		}
+		item, next, err := r.plan(c, rule, data)
+		if err != nil {
+			return 0, err
+		}
+		absent = append(absent, client.AbsentOp(item))
+		moves = append(moves, client.CheckOp(r.rulePath(c.name), client.IfMzxid(rule.Stat.Mzxid)), r.cursorOp(c.name, next))
+		copies = append(copies, client.CopyTreeOp(r.dataPath(c.name), item))
+		size += data.Stat.DataLength
+	}
+	if done > 1 {
+		_, err = r.c.Multi(ctx, slices.Concat(moves, copies)...)
+	} else { // an import can have added the item
+		_, err = r.c.Txn(ctx, client.If(absent...).Then(moves...).Then(copies...).Else(moves...))
+	}
+	return done, err
+}
+
+// plan returns the path of the item that a cursor adds, and the schedule's next due time.
+func (r *scheduleRun) plan(c dueCursor, stored, data client.ReadResult) (item string, next time.Time, _ error) {
+	if stored.Err != nil {
+		return "", next, stored.Err
 	}
 	var rule scheduleRule
-	if json.Unmarshal(stored.Data, &rule) != nil || errors.Is(found[1].Err, client.ErrNoNode) {
-		return errors.New("the schedule is damaged; create it again")
+	if json.Unmarshal(stored.Data, &rule) != nil || errors.Is(data.Err, client.ErrNoNode) {
+		return "", next, errors.New("the schedule is damaged; create it again")
 	}
-	times, err := calendar.Parse(rule.Cron, rule.Zone)
+	times, err := rule.calendar(c.due)
 	if err != nil {
-		return err
+		return "", next, err
 	}
-	due := cursor
-	if !rule.RunMissed {
-		due = times.Latest(cursor, now)
+	due := c.due
+	next = times.Following(due)
+	if !rule.RunMissed && !next.IsZero() && !next.After(r.now) {
+		due = times.Latest(next, r.now)
+		next = times.Next(due)
 	}
-	next := times.Next(due)
 	if next.IsZero() {
-		return errors.New("the schedule has no further due time; remove it")
+		return "", next, errors.New("the schedule has no further due time; remove it")
 	}
-	item := queueitem.ScheduledPath(q.path, name, rule.Priority, due)
-	advance := []client.Op{
-		client.CheckOp(path, client.IfMzxid(stored.Stat.Mzxid)),
-		client.DeleteOp(q.cursorPath(name, cursor)), q.cursorOp(name, next),
-	}
-	_, err = q.c.Txn(ctx, client.If(client.AbsentOp(item)).
-		Then(advance...).Then(client.CopyTreeOp(nodepath.Join(path, ruleDataName), item)).Else(advance...))
-	return err
+	return queueitem.ScheduledPath(r.path, c.name, rule.Priority, due), next, nil
 }
 
 // A cursorID identifies a schedule's cursor as one session sees it.

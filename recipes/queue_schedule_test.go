@@ -3,7 +3,10 @@ package recipes_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -12,6 +15,7 @@ import (
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
 // alignTo sleeps on a virtual clock until shortly after a multiple of period, and returns that multiple.
@@ -204,6 +208,160 @@ func TestIdleQueueWithEveryFeatureIsSpare(t *testing.T) {
 		awaitFailed(t, kept, 1)
 		if again, err := keyed.Put(within(t), nil, recipes.Key("k", 0)); again != id {
 			t.Errorf("a duplicate of %s at a full quota: %s, %v", id, again, err)
+		}
+	})
+}
+
+// setCursor replaces a schedule's cursor, as another host would have written it.
+func setCursor(t *testing.T, c *client.Client, name string, old, due time.Time, offset string) {
+	t.Helper()
+	path := func(at time.Time) string { return fmt.Sprintf("/q/items/~next.%010d.%s.at", at.Unix(), name) }
+	must(t, errorOf(c.Multi(within(t), client.DeleteOp(path(old)), client.CreateOp(path(due), []byte(offset)))))
+}
+
+func onlySchedule(t *testing.T, q *recipes.Queue) recipes.ScheduleInfo {
+	t.Helper()
+	all, err := q.Schedules(within(t))
+	if len(all) != 1 {
+		t.Fatalf("got the schedules %v: %v", all, err)
+	}
+	return all[0]
+}
+
+func TestScheduleRunsOnceWhateverTheZoneData(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		for name, c := range map[string]struct {
+			zone, offset string        // stored in the rule and the cursor
+			early        time.Duration // how much earlier the cursor's writer has placed the run
+		}{
+			"the same data":       {"Atlantic/Reykjavik", "0", 0},
+			"an earlier host":     {"Atlantic/Reykjavik", "5", 5 * time.Second},
+			"a later host":        {"Atlantic/Reykjavik", "-5", -5 * time.Second},
+			"a 0.11.0 cursor":     {"Atlantic/Reykjavik", "", 0},
+			"a zone unknown here": {"Mars/Base", "0", 0},
+		} {
+			owner, start := view(t, tree(t)), alignTo(time.Second)
+			q, at := recipes.NewQueue(owner, "/q"), start.Add(10*time.Second).UTC()
+			daily := at.Format("5 4 15 * * *")
+			must(t, q.Schedule(within(t), "s", daily, "Atlantic/Reykjavik", nil))
+			setCursor(t, owner, "s", at, at.Add(-c.early), c.offset)
+			must(t, q.Schedule(within(t), "s", daily, "Atlantic/Reykjavik", nil, recipes.Priority(1))) // a restart keeps the cursor
+			must(t, errorOf(owner.Set(within(t), "/q/items/~schedule.s.def", fmt.Appendf(nil, `{"cron":%q,"zone":%q}`, daily, c.zone))))
+			var runs []int
+			for range 20 {
+				time.Sleep(time.Second) // virtual
+				runs = append(runs, drainDue(t, q, start)...)
+			}
+			if next := onlySchedule(t, q).Next; !slices.Equal(runs, []int{10 - int(c.early.Seconds())}) || !next.Equal(at.Add(24*time.Hour)) {
+				t.Errorf("%s: it ran at %d s, and is next due after %v", name, runs, next.Sub(at))
+			}
+		}
+	})
+}
+
+func TestScheduleKeepsOnlyTheDueRunOfItsFormerZone(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		q, start := recipes.NewQueue(view(t, tree(t)), "/q"), alignTo(2*time.Second)
+		everyTwo := fmt.Sprintf("*/2 * %d,%d * * *", start.UTC().Hour(), (start.UTC().Hour()+1)%24)
+		must(t, q.Schedule(within(t), "s", "*/2 * * * * *", "Asia/Tokyo", nil))
+		time.Sleep(2 * time.Second) // virtual
+		must(t, q.Schedule(within(t), "s", everyTwo, "Atlantic/Reykjavik", nil, recipes.RunMissed()))
+		time.Sleep(2 * time.Second) // virtual
+		if got := drainDue(t, q, start); !slices.Equal(got, []int{2, 4}) {
+			t.Errorf("it ran at %d s", got)
+		}
+	})
+}
+
+func TestStoredRulesSuitEveryRelease(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		c := view(t, tree(t))
+		q, start := recipes.NewQueue(c, "/q"), alignTo(time.Second)
+		must(t, q.Schedule(within(t), "s", "0 0 * * SAT-SUN", "", nil))
+		rule, err := c.Get(within(t), "/q/items/~schedule.s.def")
+		if listed := onlySchedule(t, q).Cron; listed != "0 0 * * SAT-SUN" || !strings.Contains(string(rule.Data), `"cron":"0 0 * * 6-7"`) {
+			t.Errorf("%s is listed as %q: %v", rule.Data, listed, err)
+		}
+
+		const longStep = "* * * * * */8,*"
+		wantError(t, "a long step", q.Schedule(within(t), "s", longStep, "", nil), client.ErrBadArguments)
+		must(t, q.Schedule(within(t), "s", "* * * * * *", "", nil))
+		must(t, errorOf(c.Set(within(t), "/q/items/~schedule.s.def", fmt.Appendf(nil, `{"cron":%q,"zone":"UTC"}`, longStep))))
+		time.Sleep(time.Second) // virtual
+		if got := drainDue(t, q, start); !slices.Equal(got, []int{1}) {
+			t.Errorf("a stored rule with a long step ran at %d s", got)
+		}
+	})
+}
+
+func TestPausedQueueCollectsRuns(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		q, _ := recipes.NewQueue(view(t, tree(t)), "/q"), alignTo(2*time.Second)
+		must(t, q.Schedule(within(t), "s", "*/2 * * * * *", "", nil))
+		must(t, q.Pause(within(t)))
+		defer consume(t, q, recipes.WorkerOptions{}, func(context.Context, *recipes.Delivery) error { return nil })()
+		time.Sleep(6 * time.Second) // virtual
+		if n, err := q.Len(within(t)); n != 3 {
+			t.Errorf("the queue has %d jobs: %v", n, err)
+		}
+	})
+}
+
+// The queue is paused, so that only the schedules write. 0.11.0 made at least one commit for each.
+func TestSchedulesDueTogetherAdvanceTogether(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1)
+		for _, workers := range []int{1, 8} {
+			path := "/q" + strconv.Itoa(workers)
+			q, schedules := recipes.NewQueue(cluster.Client(t), path), 1000
+			if testing.Short() {
+				schedules = 250
+			}
+			at := alignTo(time.Second).Add(20 * time.Second).UTC()
+			var adding sync.WaitGroup
+			for i := range schedules {
+				adding.Go(func() {
+					wantError(t, "Schedule", q.Schedule(within(t), strconv.Itoa(i), at.Format("5 4 15 * * *"), "", nil), nil)
+				})
+			}
+			adding.Wait()
+			must(t, q.Pause(within(t)))
+			var queues []*recipes.Queue
+			for range workers {
+				queues = append(queues, recipes.NewQueue(cluster.Client(t), path))
+			}
+			time.Sleep(time.Until(at)) // virtual
+			before := cluster.Server(0).Status().Applied
+			var taking sync.WaitGroup
+			for _, q := range queues {
+				taking.Go(func() {
+					for range 10 {
+						wantError(t, "a take", errorOf(q.TryTake(within(t))), recipes.ErrEmpty)
+					}
+				})
+			}
+			taking.Wait()
+			commits := cluster.Server(0).Status().Applied - before
+			n, err := q.Len(within(t))
+			t.Logf("%d workers added %d jobs in %d commits", workers, n, commits)
+			if int(n) != schedules || int(commits) > schedules/50+4*workers {
+				t.Errorf("too few jobs or too many commits: %v", err)
+			}
+		}
+	})
+}
+
+func TestBatchOfSchedulesSkipsWhatItCannotAdd(t *testing.T) {
+	onVirtualServer(t, func(t *testing.T) {
+		c := view(t, tree(t))
+		q, start := recipes.NewQueue(c, "/q"), alignTo(10*time.Second)
+		for i := range 40 {
+			must(t, q.Schedule(within(t), strconv.Itoa(i), "*/10 * * * * *", "", make([]byte, i%4*100_000)))
+		}
+		must(t, errorOf(c.Set(within(t), "/q/items/~schedule.9.def", []byte("{"))))
+		time.Sleep(10 * time.Second) // virtual
+		if got := drainDue(t, q, start); !slices.Equal(got, slices.Repeat([]int{10}, 39)) {
+			t.Errorf("%d jobs ran at %d s", len(got), got)
 		}
 	})
 }

@@ -1,11 +1,10 @@
 package calendar
 
 import (
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 	_ "time/tzdata" // minimal images have no zone files
+	"unicode"
 
 	"github.com/gdgvda/cron"
 )
@@ -17,29 +16,49 @@ type Calendar struct {
 	hourly bool // it is due in every hour, and so follows elapsed time
 }
 
-// Parse parses a cron expression with five fields, six if seconds come first, or a descriptor such
-// as @daily. zone is an IANA name, or empty for UTC.
-func Parse(expression, zone string) (Calendar, error) {
-	location, err := time.LoadLocation(zone)
-	if err != nil || location == time.Local {
-		return Calendar{}, fmt.Errorf("unknown time zone %q; use a name such as Europe/Berlin", zone)
+// Zone returns the zone with the given IANA name, or UTC if the name is empty.
+func Zone(name string) (*time.Location, error) {
+	zone, err := time.LoadLocation(name)
+	if err != nil || zone == time.Local {
+		return nil, unknownZone(name)
 	}
-	fields := strings.Fields(expression)
-	parser, err := cron.NewDefaultParser(cron.StandardOptions | cron.SecondOptional)
-	var walls *cron.DefaultSchedule
-	switch {
-	case err != nil:
-	case strings.Contains(expression, "@every"):
-		err = errors.New("@every has no fixed due times; use a step such as */5")
-	default:
-		walls, err = parser.Parse("TZ=UTC " + strings.Join(withSundayAsZero(fields), " "))
+	return zone, nil
+}
+
+func unknownZone(name string) error {
+	return fmt.Errorf("unknown time zone %q; use a name such as Europe/Berlin", name)
+}
+
+// New parses the rule of a new schedule. It also returns the expression to store, which every
+// release can parse. Unlike [Parse], it rejects what would not run as written on every host.
+func New(expression, zoneName string) (c Calendar, stored string, _ error) {
+	zone, err := Zone(zoneName)
+	if err != nil {
+		return c, "", err
+	}
+	// Names such as localtime and posix/CET are files of this host only.
+	if zoneName != "" && !unicode.IsUpper(rune(zoneName[0])) {
+		return c, "", unknownZone(zoneName)
+	}
+	stored = withSundayAsSeven(expression)
+	c, err = Parse(stored, zone)
+	if err == nil {
+		err = checkSteps(stored)
 	}
 	if err != nil {
-		return Calendar{}, fmt.Errorf("invalid cron expression %q: %w", expression, err)
+		return c, "", fmt.Errorf("invalid cron expression %q: %w", expression, err)
 	}
-	const hourFromEnd = 4
-	hourly := len(fields) > hourFromEnd && fields[len(fields)-hourFromEnd] == "*" || fields[0] == "@hourly"
-	return Calendar{walls, location, hourly}, nil
+	return c, stored, nil
+}
+
+// Parse parses a cron expression with five fields, six if seconds come first, or a descriptor such
+// as @daily.
+func Parse(expression string, zone *time.Location) (Calendar, error) {
+	walls, err := parse(expression)
+	if err != nil {
+		return Calendar{}, explain(expression)
+	}
+	return Calendar{walls, zone, isHourly(expression)}, nil
 }
 
 // wall returns what a clock in t's location shows at t, as a time in UTC.
@@ -51,7 +70,22 @@ func wall(t time.Time) time.Time {
 // Next returns the first due time after t, or zero if there is none in the next five years.
 func (c Calendar) Next(t time.Time) time.Time {
 	t = t.Truncate(time.Second).In(c.zone)
-	passed := wall(t)
+	return c.next(t, wall(t))
+}
+
+// Following returns the due time after due, which a host with other zone data may have computed.
+// Unless due is in UTC, its offset is that host's. A difference is treated like a change of the
+// clocks, so each wall time runs once.
+func (c Calendar) Following(due time.Time) time.Time {
+	here := due.In(c.zone)
+	if c.hourly || due.Location() == time.UTC || wall(due).Equal(wall(here)) {
+		return c.Next(due)
+	}
+	return c.next(here.Add(time.Second), wall(due))
+}
+
+// next returns the first due time that is not before t, and whose wall time is after passed.
+func (c Calendar) next(t, passed time.Time) time.Time {
 	if start, _ := t.ZoneBounds(); !c.hourly && !start.IsZero() {
 		if beforeChange := wall(start.Add(-time.Second)); beforeChange.After(passed) {
 			passed = beforeChange

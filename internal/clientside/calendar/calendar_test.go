@@ -3,6 +3,7 @@ package calendar
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 )
@@ -21,7 +22,7 @@ func someZones() []string {
 
 func mustParse(t *testing.T, expression, zone string) Calendar {
 	t.Helper()
-	c, err := Parse(expression, zone)
+	c, _, err := New(expression, zone)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,6 +46,14 @@ func TestNextAcrossClockChanges(t *testing.T) {
 		{"0 0 * * 1,5-7", "", "2027-01-02T00:00:00Z", "2027-01-03T00:00:00Z"},
 		{"0 0 * * 1-7/2", "", "2027-01-01T00:00:00Z", "2027-01-03T00:00:00Z"},
 		{"0 0 * * 2-7/2", "", "2027-01-02T00:00:00Z", "2027-01-05T00:00:00Z"},
+		{"0 0 * * SAT-SUN", "", "2027-01-02T00:00:00Z", "2027-01-03T00:00:00Z"},
+		{"0 0 * * sat-sun", "", "2027-01-03T00:00:00Z", "2027-01-09T00:00:00Z"},
+		{"0 0 * * tue,fri-7/2 ", "", "2027-01-01T00:00:00Z", "2027-01-03T00:00:00Z"},
+		{"0 0 * * SUN-SUN", "", "2027-01-03T00:00:00Z", "2027-01-10T00:00:00Z"},
+		{"*/60 */24 */31 */12 *", "", "2027-01-01T00:00:00Z", "2028-01-01T00:00:00Z"},
+		{"*/20 */1 * * *", "Europe/Berlin", "2027-10-31T02:40:00+02:00", "2027-10-31T02:00:00+01:00"},
+		{"*/20 0-11,12-23 * * *", "Europe/Berlin", "2027-10-31T02:40:00+02:00", "2027-10-31T02:00:00+01:00"},
+		{"*/20 1-23 * * *", "Europe/Berlin", "2027-10-31T02:40:00+02:00", "2027-10-31T03:00:00+01:00"},
 		{"0 0 30 2 *", "", "2027-01-01T00:00:00Z", "0001-01-01T00:00:00Z"},
 	} {
 		after, err := time.Parse(time.RFC3339, c.after)
@@ -107,13 +116,55 @@ func TestLatestAgreesWithNext(t *testing.T) {
 	}
 }
 
-func TestParseRejectsBadInput(t *testing.T) {
-	for _, c := range [][2]string{
-		{"", ""}, {" ", ""}, {"@every 1s", ""}, {"TZ=UTC * * * * *", ""}, {"*/0 * * * *", ""}, {"61 * * * *", ""},
-		{"* * * * *", "Local"}, {"* * * * *", "Mars/Base"}, {"* * * * *", "../UTC"},
+func TestNewNamesWhatItRejects(t *testing.T) {
+	for _, c := range []struct{ expression, zone, want string }{
+		{"", "", "five fields"},
+		{" ", "", "five fields"},
+		{"@often", "", "descriptor"},
+		{"@every 1s", "", "@every"},
+		{"TZ=UTC * * * * *", "", `the second is "TZ=UTC"`},
+		{"*/0 * * * *", "", `the minute is "*/0"`},
+		{"61 * * * *", "", `the minute is "61"; use 0 to 59`},
+		{"0 x * * *", "", `the hour is "x"`},
+		{"0 0 0 * *", "", `the day of the month is "0"`},
+		{"0 0 * JUNE *", "", `the month is "JUNE"`},
+		{"0 0 * * FRI-MON", "", `the weekday is "FRI-MON"`},
+		{"*/61 * * * * *", "", "the second has the step 61"},
+		{"5,*/90 * * * *", "", "the minute has the step 90"},
+		{"0 */25 * * *", "", "the hour has the step 25"},
+		{"0 0 */32 * *", "", "the day of the month has the step 32"},
+		{"0 0 * */13 *", "", "the month has the step 13"},
+		{"0 0 * * 1-7/8", "", "the weekday has the step 8"},
+		{"* * * * *", "Local", "unknown time zone"},
+		{"* * * * *", "localtime", "unknown time zone"},
+		{"* * * * *", "posix/CET", "unknown time zone"},
+		{"* * * * *", "Mars/Base", "unknown time zone"},
+		{"* * * * *", "../UTC", "unknown time zone"},
 	} {
-		if _, err := Parse(c[0], c[1]); err == nil {
-			t.Errorf("%q was accepted", c)
+		if _, _, err := New(c.expression, c.zone); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%q in %q: got %v, want %s", c.expression, c.zone, err, c.want)
+		}
+	}
+}
+
+// Hosts whose data differs by an offset, or by daylight saving time, take turns at random.
+func TestFollowingRunsADailyTimeOncePerDay(t *testing.T) {
+	chance := rand.New(rand.NewPCG(3, 4))
+	berlin := mustParse(t, "@daily", "Europe/Berlin").zone
+	hosts := []*time.Location{berlin, time.FixedZone("", 3600), time.FixedZone("", 7200), time.FixedZone("", 3605)}
+	for _, expression := range []string{"30 2 * * *", "0 0 * * *", "45 23 * * *", "0 3 * * *"} {
+		c := mustParse(t, expression, "Europe/Berlin")
+		for range 5 {
+			c.zone = berlin
+			due := c.Next(time.Date(2026, 12, 31, 23, 59, 59, 0, berlin))
+			for day := range 365 {
+				if due.YearDay() != day+1 {
+					t.Fatalf("%q: run %d is at %v", expression, day+1, due)
+				}
+				c.zone = hosts[chance.IntN(len(hosts))]
+				_, offset := due.Zone()
+				due = c.Following(due.In(time.FixedZone("", offset)))
+			}
 		}
 	}
 }
@@ -123,7 +174,7 @@ func FuzzParse(f *testing.F) {
 		f.Add(expression, uint8(1), uint32(1_800_000_000))
 	}
 	f.Fuzz(func(t *testing.T, expression string, zone uint8, seconds uint32) {
-		c, err := Parse(expression, zones[int(zone)%len(zones)])
+		c, _, err := New(expression, zones[int(zone)%len(zones)])
 		if err != nil {
 			return
 		}

@@ -4,6 +4,6 @@
 // library therefore sees only wall times, written as UTC, and this package maps them to instants:
 //
 //	Hour field   Repeated wall time   Skipped wall time
-//	*            runs twice           does not run
+//	every hour   runs twice           does not run
 //	any other    runs the first time  runs at the end of the gap
 package calendar

@@ -6,10 +6,29 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 )
 
 // untilSeven matches the weekday 7, or a range of weekdays that ends with it and may have a step.
 var untilSeven = regexp.MustCompile(`^(?:([0-7])-)?7(?:/([1-9]))?$`)
+
+// untilSunday matches a range of weekdays that ends with Sunday, and starts with another day.
+var untilSunday = regexp.MustCompile(`(?i)^(mon|tue|wed|thu|fri|sat|[1-6])-(?:sun|7)(/[1-9])?$`)
+
+// withSundayAsSeven rewrites a range such as SAT-SUN in the weekday field as 6-7.
+func withSundayAsSeven(expression string) string {
+	start := strings.LastIndexFunc(strings.TrimRightFunc(expression, unicode.IsSpace), unicode.IsSpace) + 1
+	parts := strings.Split(expression[start:], ",")
+	for i, part := range parts {
+		if match := untilSunday.FindStringSubmatch(strings.TrimSpace(part)); match != nil {
+			if day := slices.Index([]string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}, strings.ToLower(match[1])); day > 0 {
+				match[1] = strconv.Itoa(day)
+			}
+			parts[i] = match[1] + "-7" + match[2]
+		}
+	}
+	return expression[:start] + strings.Join(parts, ",")
+}
 
 // withSundayAsZero rewrites the weekday field. In crontab, both 0 and 7 are Sunday, but the parser
 // accepts only 0.
