@@ -44,17 +44,26 @@ func deadlineOf(n *Node) deadline {
 type Lane struct {
 	Kind      Kind
 	Namespace string // empty outside namespaces
+	Keys      bool   // key markers, which can outlast their deadlines by hours
 }
 
 // Lane returns the lane of a container or TTL node.
 func (n *Node) Lane() Lane {
-	lane := Lane{Kind: n.Kind()}
+	lane := Lane{Kind: n.Kind(), Keys: n.isKeyMarker()}
 	if rest, ok := strings.CutPrefix(n.at.path, access.NamespaceParent+"/"); ok {
 		if name, _, below := strings.Cut(rest, "/"); below {
 			lane.Namespace = name
 		}
 	}
 	return lane
+}
+
+// successor returns the first possible lane that sorts after l.
+func (l Lane) successor() Lane {
+	if l.Keys {
+		return Lane{Kind: l.Kind, Namespace: l.Namespace + "\x00"}
+	}
+	return Lane{l.Kind, l.Namespace, true}
 }
 
 func (a *deadline) compareTime(b *deadline) int {
@@ -71,6 +80,8 @@ func newDeadlines() deadlines {
 			return a.Kind < b.Kind
 		case a.Namespace != b.Namespace:
 			return a.Namespace < b.Namespace
+		case a.Keys != b.Keys:
+			return b.Keys
 		}
 		return a.compareTime(&b) < 0
 	})}
@@ -185,7 +196,7 @@ func (t *Tree) Lanes() iter.Seq2[Lane, int64] {
 		for from, more := (Lane{}), true; more; {
 			more = false
 			sorted.Ascend(t.deadlines.set, deadline{from, math.MinInt64, 0, new(place)}, func(d deadline) bool {
-				from, more = Lane{d.Kind, d.Namespace + "\x00"}, yield(d.Lane, d.lastMS)
+				from, more = d.Lane.successor(), yield(d.Lane, d.lastMS)
 				return false
 			})
 		}

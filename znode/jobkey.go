@@ -18,10 +18,15 @@ const JobKeysName = ".keys"
 // markerBytesMax limits the item names that [keyMarkers] copies. It is part of feature level 16.
 const markerBytesMax = 256
 
+// keyAheadMS is how far ahead of the cluster clock the wall clock may end a key. It covers the padding
+// of a TTL and the lag of that clock, and is part of feature level 17.
+const keyAheadMS = 2000
+
 // A JobKey de-duplicates queue items. A create that has one does nothing if the queue received an
 // item with the same Hash within that item's KeepMS. Its result then has the first item's path and
 // Existed, and the transaction also skips the creation of the item's children. Canceling the item
-// deletes its key; see [Tree.keyOfCanceled].
+// deletes its key; see [Tree.keyOfCanceled]. Since level 17, a key also lasts while its item waits;
+// see [Tree.keyHasEnded].
 type JobKey struct {
 	Hash   [16]byte
 	KeepMS int64
@@ -55,7 +60,9 @@ func (t *Tree) createKeyed(txn Txn, op *Op, changes []Change) (Result, []Change,
 		Kind: OpCreate, Mode: ModePersistentTTL, TTLMS: op.Key.KeepMS, Flags: CreateContainers,
 		Path: nodepath.Join(nodepath.Parent(items), JobKeysName+"/"+hex.EncodeToString(op.Key.Hash[:])),
 	}
-	if first := t.Get(marker.Path); first != nil {
+	if first := t.Get(marker.Path); first != nil && t.keyHasEnded(&txn, first) {
+		changes = t.unlink(&txn, changes, first.at)
+	} else if first != nil {
 		if err := t.mayAddItem(&txn, items); err != nil {
 			return Result{}, nil, err
 		}
@@ -74,6 +81,47 @@ func (t *Tree) createKeyed(txn Txn, op *Op, changes []Change) (Result, []Change,
 	}
 	_, changes, err = t.create(txn, &marker, changes)
 	return result, changes, err
+}
+
+// keyHasEnded reports whether a new item may replace the key marker. Once its TTL has passed, the
+// item decides:
+//
+//	finished, failed or moved         ended
+//	ready or delayed                  lasts
+//	claimed, and added with a delay   ended, because the TTL includes the delay
+//	claimed otherwise                 lasts for the TTL from the claim
+//
+// A handler can therefore add its own successor. The leader deletes markers too late for that.
+func (t *Tree) keyHasEnded(txn *Txn, marker *Node) bool {
+	elapsed := func(since int64) bool { return later(since, marker.rare().ttlMS) <= txn.TimeMS }
+	if !txn.Rules.Has(feature.WaitingKeys) || !marker.isKeyMarker() || !elapsed(marker.Stat().MtimeMS) ||
+		!marker.ExpiredIfChildless(txn.ClockMS-int64(txn.SlackMS)+keyAheadMS) {
+		return false
+	}
+	item := t.ItemOfKey(marker)
+	if item == nil {
+		return true
+	}
+	claim := t.Get(nodepath.Join(item.at.path, layout.ClaimName))
+	return claim != nil && (strings.Contains(item.Name(), layout.DelayedInfix) || elapsed(claim.Stat().CtimeMS))
+}
+
+// ItemOfKey returns the ready, delayed or claimed item that a key marker names, or nil.
+func (t *Tree) ItemOfKey(marker *Node) *Node {
+	m := keyMarkerOf(marker)
+	items := nodepath.Join(m.queue, layout.ItemsName)
+	item := t.Get(items + "/" + m.item)
+	if item != nil {
+		return item
+	}
+	retried := m.item + layout.RetryInfix
+	t.Children(items, retried, func(name string, child *Node) bool {
+		if rest, ok := strings.CutPrefix(name, retried); ok && !strings.HasPrefix(rest, layout.OriginMark) {
+			item = child
+		}
+		return false
+	})
+	return item
 }
 
 // mayAddItem checks the permission to create a child of items, which may have been evicted.
