@@ -208,7 +208,7 @@ var blockingCalls = []subject{
 	}, calls{"Release": {}}},
 	{"Queue/filled", func(s *scene) any { return filledQueue(s) }, calls{
 		"Put": {someData}, "PutAfter": {time.Hour, someData}, "Len": {}, "Items": {}, "Consumers": {}, "TryTake": {},
-		"Cancel": {firstItem},
+		"Cancel": {firstItem}, "Abort": {firstItem}, "Job": {firstItem}, "Await": {firstItem},
 		"Move":   {firstItem, "/other"}, "Consume": {finishJob, recipes.WorkerOptions{StopTimeout: idleAt}},
 		"Pause": {}, "Paused": {}, "Resume": {}, "ExchangeFor": {recipes.Exchange{Take: 2}, rivalCommit},
 	}},
@@ -241,7 +241,7 @@ var blockingCalls = []subject{
 		return filledQueue(s)
 	}, calls{"Take": {}}},
 	{"Delivery", func(s *scene) any { return s.keep(filledQueue(s).Take(s.ctx)) }, calls{
-		"Ack": {}, "Retry": {time.Hour}, "Move": {"/other"}, "Release": {},
+		"Ack": {}, "Finish": {someData, time.Second}, "Progress": {someData}, "Retry": {time.Hour}, "Move": {"/other"}, "Release": {},
 		"Fail": {io.EOF}, "Postpone": {time.Hour}, "PutBack": {io.EOF, recipes.WorkerOptions{}},
 	}},
 	{"RateLimiter", func(s *scene) any {

@@ -28,6 +28,7 @@ const keyKeepDefault = 5 * time.Minute
 //	/jobs/items/NAME/not-due          TTL: the item is not due yet
 //	/jobs/items/~failed.NAME.job      an item that has failed; see [Queue.Requeue]
 //	/jobs/.errors/NAME                TTL: an item's latest errors
+//	/jobs/.results/NAME               TTL: an item's progress or result; see [Queue.Job]
 //	/jobs/.keys/HASH                  TTL: see [Key]
 //	/jobs/.paused                     see [Queue.Pause]
 //	/jobs/consumers/take-0000000003   a waiting consumer
@@ -73,6 +74,8 @@ type Queue struct {
 	// releasing it, and a throttled write that ends a delivery is retried.
 	savesAttempts bool
 	failedQueue   string // see [WorkerOptions]
+
+	levelLogged atomic.Bool // see [queueitem.ErrLevel]
 }
 
 const (
@@ -91,8 +94,8 @@ func NewQueue(c *client.Client, name string) *Queue {
 	return &Queue{c: c, path: layout.PathOf(layout.QueuesRoot, name)}
 }
 
-// Through returns a view of q whose Cancel, Move, Requeue, Pause, Resume, Schedule and Unschedule
-// make their change through commit. They may call it more than once, until a call succeeds.
+// Through returns a view of q whose Abort, Cancel, Move, Requeue, Pause, Resume, Schedule and
+// Unschedule make their change through commit. They may call it more than once, until a call succeeds.
 //
 // Unstable: not for applications; it may change in any release.
 func (q *Queue) Through(commit CommitFunc) *Queue {
@@ -115,6 +118,7 @@ type putOptions struct {
 	key       string
 	keep      time.Duration
 	runMissed bool // only for a schedule
+	existed   *bool
 }
 
 // Priority sets an item's priority, from 0 (taken first) to 999. The default is 500.
@@ -125,10 +129,16 @@ func Priority(p int) PutOption { return func(o *putOptions) { o.priority = p } }
 // the other operations still apply.
 //
 // The queue keeps the key for the first item's delay plus keep, or five minutes if keep is 0, even if
-// the item finishes earlier; [Queue.Cancel] deletes it.
+// the item finishes earlier. Since feature level 17, the key also lasts while the item is ready or
+// delayed and, unless it was added with a delay, for the first keep of each attempt. [Queue.Cancel]
+// and [Queue.Abort] delete it.
 func Key(key string, keep time.Duration) PutOption {
 	return func(o *putOptions) { o.keyed, o.key, o.keep = true, key, cmp.Or(keep, keyKeepDefault) }
 }
+
+// Existed makes [Queue.Put] and [Queue.PutAfter] store in *existed whether they added nothing because
+// of a [Key].
+func Existed(existed *bool) PutOption { return func(o *putOptions) { o.existed = existed } }
 
 func (o putOptions) validate() error {
 	switch {

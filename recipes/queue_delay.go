@@ -35,6 +35,13 @@ func (q *Queue) PutAfter(ctx context.Context, delay time.Duration, data []byte, 
 	if err != nil {
 		return "", failed("put", q.path, err)
 	}
+	var o putOptions
+	for _, option := range options {
+		option(&o)
+	}
+	if o.existed != nil {
+		*o.existed = results[0].Existed
+	}
 	return results[0].Path, nil
 }
 

@@ -57,8 +57,8 @@ type exchanged struct {
 }
 
 // run returns once the worker has stopped taking jobs and all of them have ended. If taking fails for
-// good, it calls fail, which must cancel d.taking.
-func (d *dispatcher) run(fail func(error)) {
+// good, it calls d.fail, which must cancel d.taking.
+func (d *dispatcher) run() {
 	defer d.jobs.Wait()
 	stopped := d.taking.Done()
 	for {
@@ -73,7 +73,7 @@ func (d *dispatcher) run(fail func(error)) {
 			d.free(slot)
 		case e := <-d.exchanged:
 			if err := d.accept(e); err != nil {
-				fail(err)
+				d.fail(err)
 			}
 		case <-d.gathering:
 			d.gathering = nil

@@ -1,11 +1,13 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"iter"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -22,15 +24,26 @@ type Failure struct {
 // Failures returns up to five of the latest errors of the item with the given ID, oldest first. They
 // are kept until the item is acknowledged or canceled, but at most 30 days after the last one. They
 // are also deleted if another write needs their space.
-func (q *Queue) Failures(ctx context.Context, id string) (failures []Failure, _ error) {
+func (q *Queue) Failures(ctx context.Context, id string) ([]Failure, error) {
+	if !strings.Contains(id, "/") { // the item may have come from another queue
+		path, err := q.locate(ctx, id)
+		if err != nil && !errors.Is(err, client.ErrNoNode) {
+			return nil, failed("failures", q.path, err)
+		}
+		id = cmp.Or(path, q.fullID(id))
+	}
 	record, err := q.c.Get(ctx, queueitem.FailuresPath(id), linearizable)
 	if errors.Is(err, client.ErrNoNode) {
 		return nil, nil
 	}
-	for _, f := range queueitem.ParseFailures(record.Data) {
+	return parseFailures(record.Data), failed("failures", q.path, err)
+}
+
+func parseFailures(record []byte) (failures []Failure) {
+	for _, f := range queueitem.ParseFailures(record) {
 		failures = append(failures, Failure{f.Attempt, time.UnixMilli(f.TimeMS), f.Error})
 	}
-	return failures, failed("failures", q.path, err)
+	return failures
 }
 
 // Failed is like [Queue.Items] for the items that [Queue.Requeue] accepts: those in the state
@@ -99,7 +112,11 @@ func (d *Delivery) endAs(ctx context.Context, op string, end func(queueitem.Clai
 func (d *Delivery) claim(op string, end func(context.Context, []client.Op) error) queueitem.Claim {
 	return queueitem.Claim{
 		Client: d.c, Item: d.item.path, Fence: d.Fence(), End: end, Lost: failed(op, d.queue.path, ErrLost),
-		Warn: func(problem string, err error) { slog.Warn("coxswain: "+problem, "job", d.ID(), "error", err) },
+		Warn: func(problem string, err error) {
+			if !errors.Is(err, queueitem.ErrLevel) || !d.queue.levelLogged.Swap(true) {
+				slog.Warn("coxswain: "+problem, "job", d.ID(), "error", err)
+			}
+		},
 	}
 }
 

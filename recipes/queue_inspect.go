@@ -116,7 +116,7 @@ func (i *ItemInfo) addChild(child client.Entry) {
 	}
 }
 
-// isQueueTimer reports whether the TTL node at path is an item's delay, errors or key, or a pause.
+// isQueueTimer reports whether the TTL node at path is an item's delay or record, or a pause.
 func isQueueTimer(path string) bool {
 	name := nodepath.Name(path)
 	return name == queueitem.NotDueName && layout.IsItem(nodepath.Parent(path)) || name == layout.PausedName || queueitem.IsRecord(path)
@@ -189,7 +189,7 @@ func FindQueues(ctx context.Context, c *client.Client, root string) (paths []str
 				after = nodepath.Join(part, queueitem.OwnPrefix+"~")
 				delete(missing, part)
 			case queueitem.IsRecord(n.Path):
-				after = nodepath.Join(part, "~") // skips the queue's other errors or keys
+				after = nodepath.Join(part, "~") // skips the queue's other records of that kind
 				delete(missing, part)
 			default:
 				missing.add(&n)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -53,6 +54,11 @@ type WorkerOptions struct {
 	// StopTimeout is how long running jobs may continue after the context passed to Consume is
 	// done. The default is 25 s.
 	StopTimeout time.Duration
+
+	// Timeout limits each attempt; by default there is no limit. When it passes, the handler's
+	// context is done and the attempt fails. The handler occupies its slot until it returns. If that
+	// takes another StopTimeout, Consume stops and returns an error.
+	Timeout time.Duration
 }
 
 // policy validates o for a worker on q, and returns what happens to its failing jobs.
@@ -62,8 +68,8 @@ func (o WorkerOptions) policy(q *Queue) (queueitem.Policy, error) {
 	}.WithDefaults()
 	var problem string
 	switch {
-	case o.Concurrency < 0 || o.MaxAttempts < 0 || o.RetryDelay < 0 || o.StopTimeout < 0:
-		problem = "Concurrency, MaxAttempts, RetryDelay and StopTimeout must not be negative"
+	case o.Concurrency < 0 || o.MaxAttempts < 0 || o.RetryDelay < 0 || o.StopTimeout < 0 || o.Timeout < 0:
+		problem = "Concurrency, MaxAttempts, RetryDelay, StopTimeout and Timeout must not be negative"
 	case p.MaxRetryDelay < p.RetryDelay || p.MaxRetryDelay > DelayMax:
 		problem = "MaxRetryDelay must be at least RetryDelay, and both at most 34 years"
 	case o.FailedQueue != "":
@@ -75,9 +81,9 @@ func (o WorkerOptions) policy(q *Queue) (queueitem.Policy, error) {
 }
 
 // Consume calls handle for each job until ctx is done. If handle returns nil without having called
-// [Delivery.Ack], [Delivery.Retry], [Delivery.Postpone], [Delivery.Fail] or [Delivery.Move], Consume
-// acknowledges the job. One write acknowledges the finished jobs and claims their successors, which
-// then share a [Hold.Fence].
+// [Delivery.Ack], [Delivery.Finish], [Delivery.Retry], [Delivery.Postpone], [Delivery.Fail] or
+// [Delivery.Move], Consume acknowledges the job. One write acknowledges the finished jobs and claims
+// their successors, which then share a [Hold.Fence].
 //
 // If handle returns an error, panics or calls [runtime.Goexit], or if one of those calls failed,
 // the error is logged to [slog.Default] and stored, and the job is retried after a delay. After its
@@ -111,6 +117,7 @@ func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Deliv
 	w := &worker{
 		queue:       &Queue{c: q.c, path: q.path, savesAttempts: true, failedQueue: options.FailedQueue},
 		concurrency: cmp.Or(options.Concurrency, 1), policy: policy, handle: handle,
+		timeout: options.Timeout, stopTimeout: cmp.Or(options.StopTimeout, stopTimeoutDefault),
 	}
 	running, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
@@ -119,12 +126,16 @@ func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Deliv
 	defer stop()
 	d := &dispatcher{worker: w, taking: taking, running: running, freed: make(chan freedSlot), exchanged: make(chan exchanged)}
 	ended, fatal := make(chan struct{}), make(chan error, 1)
+	w.fail = func(err error) {
+		select {
+		case fatal <- err:
+		default: // an earlier error has stopped the worker
+		}
+		stop()
+	}
 	go func() {
 		defer close(ended)
-		d.run(func(err error) {
-			fatal <- err
-			stop()
-		})
+		d.run()
 	}()
 	<-taking.Done()
 	select {
@@ -133,7 +144,7 @@ func (q *Queue) Consume(ctx context.Context, handle func(context.Context, *Deliv
 	}
 	select {
 	case <-ended:
-	case <-time.After(cmp.Or(options.StopTimeout, stopTimeoutDefault)):
+	case <-time.After(w.stopTimeout):
 		overdue.Store(err == nil) // a running job may have caused the error
 		abort()
 		w.awaitEnd(ctx, ended)
@@ -173,14 +184,23 @@ type worker struct {
 	concurrency int
 	policy      queueitem.Policy
 	handle      func(context.Context, *Delivery) error
+	fail        func(error) // stops the worker
+
+	timeout, stopTimeout time.Duration
 }
 
 // process handles a claimed job. Canceling running interrupts it. ack writes the job's acknowledgment.
 func (w *worker) process(running context.Context, job *Delivery, ack func() error) {
 	defer job.Release(detach(running))
 
+	limited := running
+	if w.timeout > 0 {
+		var stop context.CancelFunc
+		limited, stop = context.WithTimeoutCause(running, w.timeout, timeoutError(w.timeout))
+		defer stop()
+	}
 	// Unlike the hold's context, the handler's context is not canceled when the handler calls Ack.
-	ctx, cancel := context.WithCancelCause(running)
+	ctx, cancel := context.WithCancelCause(limited)
 	defer cancel(nil)
 	defer context.AfterFunc(job.Context(), func() {
 		if cause := context.Cause(job.Context()); !errors.Is(cause, ErrReleased) {
@@ -195,18 +215,52 @@ func (w *worker) process(running context.Context, job *Delivery, ack func() erro
 	if w.policy.IsSuspect(job.item.path, job.attempt) {
 		slog.Warn("coxswain: job was interrupted before; taking no other while it runs", "job", job.ID(), "limit", suspectPause)
 	}
-	err := cmp.Or(context.Cause(ctx), job.Err())
-	if err == nil {
-		err = w.call(ctx, running, job)
-	} else {
+	if err := cmp.Or(context.Cause(running), job.Err()); err != nil {
 		_ = job.refund(detach(running)) // it has not started
+		w.finish(patience.Endless(running), job, err, ack)
+		return
+	}
+	var err error
+	result := w.call(ctx, job)
+	select {
+	case err = <-result:
+		result = nil
+	case <-limited.Done(): // if the worker is stopping, finish notices that
+	}
+	if cause, timedOut := context.Cause(limited).(timeoutError); timedOut {
+		err = cause
+		if result != nil {
+			defer w.awaitHandler(running, job, result, time.After(w.stopTimeout))
+		}
 	}
 	w.finish(patience.Endless(running), job, err, ack)
 }
 
-// call runs the handler in its own goroutine, which the handler may end with [runtime.Goexit]. Once
-// the running context is done, call no longer waits for it.
-func (w *worker) call(ctx, running context.Context, job *Delivery) error {
+// A timeoutError is the error of an attempt that has exceeded [WorkerOptions.Timeout].
+type timeoutError time.Duration
+
+func (e timeoutError) Error() string {
+	return "the handler timed out after " + strconv.FormatFloat(time.Duration(e).Seconds(), 'f', -1, 64) + "s"
+}
+
+func (timeoutError) Unwrap() error { return context.DeadlineExceeded }
+
+// awaitHandler waits for a handler that has timed out. Nothing can free the slot of one that hangs, so
+// the worker then stops, and its supervisor can restart the process.
+func (w *worker) awaitHandler(running context.Context, job *Delivery, result <-chan error, limit <-chan time.Time) {
+	_ = job.Release(detach(running)) // in case it could not be put back
+	select {
+	case <-result:
+	case <-running.Done():
+	case <-limit:
+		if len(result) == 0 {
+			w.fail(failed("consume", w.queue.path, fmt.Errorf("the handler of %s ignores its timeout", job.ID())))
+		}
+	}
+}
+
+// call runs the handler in its own goroutine, which the handler may end with [runtime.Goexit].
+func (w *worker) call(ctx context.Context, job *Delivery) <-chan error {
 	result := make(chan error, 1)
 	go func() {
 		err := errors.New("the handler called runtime.Goexit")
@@ -218,15 +272,10 @@ func (w *worker) call(ctx, running context.Context, job *Delivery) error {
 		}()
 		err = w.handle(ctx, job)
 	}()
-	select {
-	case err := <-result:
-		return err
-	case <-running.Done():
-		return nil // finish notices the stop
-	}
+	return result
 }
 
-var errNotEnded = errors.New("its handler returned nil after a failed Ack, Retry, Postpone, Fail or Move; Ack without operations would have finished it")
+var errNotEnded = errors.New("its handler returned nil after a failed Ack, Finish, Retry, Postpone, Fail or Move; Ack without operations would have finished it")
 
 // finish acknowledges, delays or fails a job whose handler has returned err.
 func (w *worker) finish(ctx context.Context, job *Delivery, err error, ack func() error) {
@@ -241,7 +290,7 @@ func (w *worker) finish(ctx context.Context, job *Delivery, err error, ack func(
 		return
 	}
 	if cause := job.Err(); cause != nil && !errors.Is(cause, ErrReleased) {
-		slog.Warn("coxswain: job was interrupted", "job", job.ID(), "error", errors.Join(cause, err))
+		slog.Warn("coxswain: job was interrupted; unless it was aborted, it will be delivered again", "job", job.ID(), "error", errors.Join(cause, err))
 		return
 	}
 	if err == nil && job.triedToEnd.Load() {

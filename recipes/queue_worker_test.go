@@ -45,7 +45,7 @@ func awaitLen(t *testing.T, q *recipes.Queue, want int64) {
 func TestConsumeRejectsBadOptions(t *testing.T) {
 	q := recipes.NewQueue(dial(t), "/q")
 	for _, options := range []recipes.WorkerOptions{
-		{Concurrency: -1}, {RetryDelay: -1}, {StopTimeout: -1}, {MaxRetryDelay: -1},
+		{Concurrency: -1}, {RetryDelay: -1}, {StopTimeout: -1}, {Timeout: -1}, {MaxRetryDelay: -1},
 		{RetryDelay: time.Hour, MaxRetryDelay: time.Minute}, {RetryDelay: recipes.DelayMax + 1},
 		{FailedQueue: "/q/items/x"}, {MaxAttempts: -1, FailedQueue: "/failed"},
 		{MaxAttempts: 3, FailedQueue: "a//b"}, {MaxAttempts: 3, FailedQueue: "/q"}, {MaxAttempts: 3, FailedQueue: "/q/"},

@@ -15,7 +15,7 @@ import (
 // node changes in order to changes, and returns both slices. On error it returns the slices
 // unchanged and rolls back the tree, including its sequence counters (M-3). The changes end
 // with the deletion of any spare queues and error records that had to make space; see
-// [Tree.IsSpare] and [errorRecords].
+// [Tree.IsSpare] and [spareRecords].
 //
 // A single write is a transaction with one operation. An empty transaction succeeds and changes
 // nothing. The tree retains each operation's Data, Path and To, so the caller must not modify them
@@ -82,7 +82,7 @@ func (t *Tree) Apply(txn Txn, ops []Op, results []Result, changes []Change) ([]R
 		}
 	}
 	own := len(what)
-	what, err := t.evictAndCheck(&txn, what, func() *Error {
+	what, err := t.evictAndCheck(&txn, ops, what, func() *Error {
 		if overQuota != nil && t.quotas.check("", txn.Rules.Has(feature.Accounts)) == nil {
 			overQuota = nil // an eviction has made space
 		}
@@ -152,7 +152,7 @@ func (txn *Txn) admit(op *Op) *Error {
 	if op.Kind == OpCreate && op.Mode.Kind() == Ephemeral && txn.Owner == 0 {
 		return &Error{Code: CodeBadArguments, Path: clip(op.Path), Detail: "an ephemeral node needs a session that owns it"}
 	}
-	if err := op.validate(txn.Caller != nil && txn.Caller.Administrator(), txn.storedBytesMax(), txn.pathBytesMax()); err != nil {
+	if err := op.validate(txn.Rules, txn.Caller != nil && txn.Caller.Administrator(), txn.storedBytesMax(), txn.pathBytesMax()); err != nil {
 		return err
 	}
 	if txn.Caller.LacksLoginAt(op.Path) || op.To != "" && txn.Caller.LacksLoginAt(op.To) {
@@ -179,6 +179,8 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 	}
 	switch {
 	case op.Kind != OpCreate:
+	case op.Flags&CreateResult != 0:
+		return t.createResult(txn, op, changes)
 	case op.Key != nil:
 		return t.createKeyed(txn, op, changes)
 	case t.spent.duplicate != "" && nodepath.Parent(op.Path) == t.spent.duplicate:

@@ -65,6 +65,7 @@ func compareTrees(t *testing.T, a, b *Tree) {
 		}
 	}
 	if !slices.Equal(a.errorRecords.paths.Items(), b.errorRecords.paths.Items()) || a.errorRecords.bytes != b.errorRecords.bytes ||
+		!slices.Equal(a.results.paths.Items(), b.results.paths.Items()) || a.results.bytes != b.results.bytes ||
 		!slices.Equal(a.keyMarkers.set.Items(), b.keyMarkers.set.Items()) || a.withOrigin != b.withOrigin {
 		t.Fatal("the error records, key markers or origin counts differ")
 	}

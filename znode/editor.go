@@ -23,7 +23,7 @@ func (t *Tree) Edit(txn Txn, changes []Change, run func(*Editor) *Error) ([]Chan
 	err := run(e)
 	own := len(e.changes)
 	if err == nil {
-		e.changes, err = t.evictAndCheck(&txn, e.changes, func() *Error {
+		e.changes, err = t.evictAndCheck(&txn, nil, e.changes, func() *Error {
 			return t.checkLimits(&txn, nil, t.aclBytes-aclBytes, t.quotas.check(e.last, txn.Rules.Has(feature.Accounts)))
 		})
 	}

@@ -11,36 +11,39 @@ import (
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
-// errorEvictionsMax limits the error records that a transaction evicts for one limit, and thus the
-// cost of a write that is rejected anyway. The value is part of feature level 16.
-const errorEvictionsMax = 4096
+// recordEvictionsMax limits the records of each kind that a transaction evicts for one limit, and
+// thus the cost of a write that is rejected anyway. The value is part of feature level 16.
+const recordEvictionsMax = 4096
 
-// errorRecords indexes the nodes that hold the errors of queue items. Workers create them by
-// themselves, so they may use only space that nothing else needs.
-type errorRecords struct {
-	paths sorted.Set[string]
-	bytes int64 // their footprint
+// spareRecords indexes the nodes that hold the errors, or the results, of queue items. They may use
+// only space that nothing else needs.
+type spareRecords struct {
+	parent string // the name of the records' parents
+	paths  sorted.Set[string]
+	bytes  int64 // their footprint
 }
 
-func newErrorRecords() errorRecords { return errorRecords{paths: sorted.New(cmp.Less[string])} }
+func newSpareRecords(parent string) spareRecords {
+	return spareRecords{parent: parent, paths: sorted.New(cmp.Less[string])}
+}
 
 // isLeafIn reports whether n is a childless TTL node whose parent has the given name. n may be nil.
 func (n *Node) isLeafIn(name string) bool {
 	return n.isTTL() && n.children() == 0 && nodepath.Name(nodepath.Parent(n.at.path)) == name
 }
 
-// isErrorRecord reports whether n, which may be nil, is QUEUE/.errors/NAME for an item's name.
-func (n *Node) isErrorRecord() bool {
-	return n.isLeafIn(layout.ErrorsName) && layout.IsDeliverable("/"+layout.ItemsName+"/"+n.Name())
+// isRecordIn reports whether n, which may be nil, is QUEUE/parent/NAME for an item's name.
+func (n *Node) isRecordIn(parent string) bool {
+	return n.isLeafIn(parent) && layout.IsDeliverable("/"+layout.ItemsName+"/"+n.Name())
 }
 
 // move updates the index when node version old is replaced by next. Either may be nil.
-func (r *errorRecords) move(old, next *Node) {
-	if old.isErrorRecord() {
+func (r *spareRecords) move(old, next *Node) {
+	if old.isRecordIn(r.parent) {
 		r.paths.Delete(old.at.path)
 		r.bytes -= NodeFootprint(old.at.path, old.data.len())
 	}
-	if next.isErrorRecord() {
+	if next.isRecordIn(r.parent) {
 		r.paths.Set(next.at.path)
 		r.bytes += NodeFootprint(next.at.path, next.data.len())
 	}
@@ -48,23 +51,31 @@ func (r *errorRecords) move(old, next *Node) {
 
 // evictableBytes estimates from above the footprint that evictions can free for txn.
 func (t *Tree) evictableBytes(txn *Txn) int64 {
-	if !txn.Rules.Has(feature.SpareErrors) {
-		return t.evictable.bytesMax
+	bytes := t.evictable.bytesMax
+	if txn.Rules.Has(feature.SpareErrors) {
+		bytes += t.errorRecords.bytes
 	}
-	return t.evictable.bytesMax + t.errorRecords.bytes
+	if txn.Rules.Has(feature.JobResults) {
+		bytes += t.results.bytes
+	}
+	return bytes
 }
 
-// evictAndCheck is like [Tree.makeSpace], but then also evicts error records. It does so as soon as
-// the transaction exceeds a quota, even within the headroom, so that records never occupy headroom
-// that a worker needs. A mirror's transactions do not use it, because the source evicts for them.
-func (t *Tree) evictAndCheck(txn *Txn, changes []Change, check func() *Error) ([]Change, *Error) {
+// evictAndCheck is like [Tree.makeSpace], but then also evicts results, and after those error
+// records. It does so as soon as the transaction exceeds a quota, even within the headroom, so that
+// records never occupy headroom that a worker needs. A transaction that stores a result evicts no
+// error. A mirror's transactions do not use it, because the source evicts for them.
+func (t *Tree) evictAndCheck(txn *Txn, ops []Op, changes []Change, check func() *Error) ([]Change, *Error) {
 	changes, err := t.makeSpace(txn, changes, check)
-	if t.errorRecords.paths.Len() == 0 || !txn.Rules.Has(feature.SpareErrors) {
+	hasResults := t.results.paths.Len() > 0 && txn.Rules.Has(feature.JobResults)
+	hasErrors := t.errorRecords.paths.Len() > 0 && txn.Rules.Has(feature.SpareErrors)
+	if !hasResults && !hasErrors {
 		return changes, err
 	}
-	evictBelow := func(root string, n int, isFull func() bool) (evicted int) {
+	hasErrors = hasErrors && !slices.ContainsFunc(ops, createsResult)
+	evictBelow := func(records *spareRecords, root string, n int, isFull func() bool) (evicted int) {
 		for ; evicted < n && isFull(); evicted++ {
-			record := t.firstErrorRecord(txn, root)
+			record := t.firstRecord(txn, records, root)
 			if record == nil {
 				break
 			}
@@ -76,23 +87,35 @@ func (t *Tree) evictAndCheck(txn *Txn, changes []Change, check func() *Error) ([
 		t.overdrawn = nil
 		err = check()
 	}
-	for _, q := range slices.Clone(t.quotas.charged) {
-		if q.growsBeyondLimit() && evictBelow(q.Path, errorEvictionsMax, q.isBeyondLimit) > 0 {
+	lacksSpace := func() bool { return err != nil && err.Code == CodeNoSpace }
+	evictAll := func(records *spareRecords) (reachedMax bool) {
+		for _, q := range slices.Clone(t.quotas.charged) {
+			if !q.growsBeyondLimit() {
+				continue
+			}
+			if evicted := evictBelow(records, q.Path, recordEvictionsMax, q.isBeyondLimit); evicted > 0 {
+				reachedMax = reachedMax || evicted == recordEvictionsMax
+				recheck()
+			}
+		}
+		// check is linear in the transaction's size, so the batches double.
+		for batch := 1; batch < recordEvictionsMax && evictBelow(records, "/", batch, lacksSpace) > 0; batch *= 2 {
 			recheck()
 		}
+		return reachedMax
 	}
-	lacksSpace := func() bool { return err != nil && err.Code == CodeNoSpace }
-	// check is linear in the transaction's size, so the batches double.
-	for batch := 1; batch < errorEvictionsMax && evictBelow("/", batch, lacksSpace) > 0; batch *= 2 {
-		recheck()
+	// While results remain for the next write to evict, errors go only to prevent a rejection.
+	resultsRemain := hasResults && evictAll(&t.results)
+	if hasErrors && (!resultsRemain || err != nil) {
+		evictAll(&t.errorRecords)
 	}
 	return changes, err
 }
 
-// firstErrorRecord returns the first record below root that txn has not written, or nil.
-func (t *Tree) firstErrorRecord(txn *Txn, root string) (first *Node) {
+// firstRecord returns the first of the records below root that txn has not written, or nil.
+func (t *Tree) firstRecord(txn *Txn, records *spareRecords, root string) (first *Node) {
 	prefix := nodepath.Join(root, "")
-	sorted.Ascend(t.errorRecords.paths, prefix, func(path string) bool {
+	sorted.Ascend(records.paths, prefix, func(path string) bool {
 		if !strings.HasPrefix(path, prefix) {
 			return false
 		}

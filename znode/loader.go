@@ -51,6 +51,7 @@ func (l *Loader) Add(r Record) *Error {
 	}
 	t.ready.move(nil, n)
 	t.errorRecords.move(nil, n)
+	t.results.move(nil, n)
 	t.keyMarkers.move(nil, n)
 	if n.IsQueue() {
 		l.queues = append(l.queues, r.Path)

@@ -53,6 +53,7 @@ func (t *Tree) put(s step) {
 	t.ready.move(s.old, s.new)
 	if s.old.isTTL() || s.new.isTTL() { // both indexes contain only TTL nodes
 		t.errorRecords.move(s.old, s.new)
+		t.results.move(s.old, s.new)
 		t.keyMarkers.move(s.old, s.new)
 	}
 	t.followQueues(s)

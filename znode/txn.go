@@ -105,7 +105,7 @@ func (txn *Txn) ValidatePath(path string) *Error { return validate(path, false, 
 
 // Validate is like [Op.Validate], with the path limit of txn.
 func (txn *Txn) Validate(op *Op) *Error {
-	return op.validate(true, nodepath.EtcdValueBytesMax, txn.pathBytesMax())
+	return op.validate(txn.Rules, true, nodepath.EtcdValueBytesMax, txn.pathBytesMax())
 }
 
 func (txn *Txn) maxOps() int {
@@ -185,6 +185,9 @@ const (
 	// CreateKeyed announces Op.Key, so that a cluster below feature level 16 rejects the create
 	// instead of ignoring the key.
 	CreateKeyed
+	// CreateResult makes the create store a result of the queue item at Op.Path, since feature level
+	// 17. See [Tree.createResult].
+	CreateResult
 )
 
 // Op is one operation of a transaction. Fields that its kind does not use are

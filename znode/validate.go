@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 )
 
 // Validate runs the checks that do not depend on the tree, in the same order as Apply, so that a
@@ -11,18 +12,18 @@ import (
 // flag; CodeBadArguments for an invalid mode, TTL or path, or contradictory flags or guard
 // conditions; and CodeTooLarge for an oversized path or data.
 func (op *Op) Validate() *Error {
-	return op.validate(true, nodepath.EtcdValueBytesMax, MaxLongPathBytes)
+	return op.validate(feature.Rules{}, true, nodepath.EtcdValueBytesMax, MaxLongPathBytes)
 }
 
 // validate is like Validate for a caller that may not be an administrator. etcdMax is the data
 // limit of an etcd key.
-func (op *Op) validate(admin bool, etcdMax, pathMax int) *Error {
+func (op *Op) validate(rules feature.Rules, admin bool, etcdMax, pathMax int) *Error {
 	switch op.Kind {
 	case OpCreate:
 		if err := op.validateMode(); err != nil {
 			return err
 		}
-		if err := op.validateFlags(); err != nil {
+		if err := op.validateFlags(rules); err != nil {
 			return err
 		}
 		if err := validateWritePath(op.Path, op.Mode.Sequential(), admin, pathMax); err != nil {
@@ -66,7 +67,7 @@ func (op *Op) validate(admin bool, etcdMax, pathMax int) *Error {
 		if err := op.validateMode(); err != nil {
 			return err
 		}
-		if err := op.validateFlags(); err != nil {
+		if err := op.validateFlags(rules); err != nil {
 			return err
 		}
 		// Even administrators cannot increment reserved nodes: users, roles and quotas are not
@@ -110,7 +111,7 @@ func (op *Op) validateMode() *Error {
 	return nil
 }
 
-func (op *Op) validateFlags() *Error {
+func (op *Op) validateFlags(rules feature.Rules) *Error {
 	if op.Flags == 0 {
 		return nil
 	}
@@ -122,9 +123,14 @@ func (op *Op) validateFlags() *Error {
 	if op.Key != nil { // it is not decoded below feature level 16
 		known |= CreateKeyed
 	}
+	if op.Kind == OpCreate && rules.Has(feature.JobResults) {
+		known |= CreateResult
+	}
 	switch unknown := op.Flags &^ known; {
 	case unknown != 0:
 		return bad(CodeUnimplemented, "unknown create flags "+strconv.Itoa(int(unknown))+"; upgrade the servers before using them")
+	case op.Flags&CreateResult != 0 && (op.Flags != CreateResult || op.Mode != ModePersistentTTL):
+		return bad(CodeBadArguments, "a result needs a ttl, and takes no other option")
 	case op.Flags&parents == parents:
 		return bad(CodeBadArguments, "the parents are made either persistent or containers; choose one")
 	case op.Flags&CreateIfAbsent != 0 && op.Mode.Sequential():

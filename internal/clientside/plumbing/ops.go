@@ -45,6 +45,15 @@ func WithJobKey(op client.Op, key string, keep time.Duration) client.Op {
 	return hooks.Rewrap(op, plain)
 }
 
+// ResultOp stores data as the result of the queue item at path, for keep. It fails with
+// [client.ErrUnimplemented] below feature level 17.
+func ResultOp(path string, data []byte, keep time.Duration) client.Op {
+	op := client.CreateOp(path, data, client.TTL(keep))
+	plain := hooks.Unwrap(op)
+	plain.Flags = znode.CreateResult
+	return hooks.Rewrap(op, plain)
+}
+
 // NullData returns a copy of a create or set operation that stores null data. Only ZooKeeper
 // clients distinguish null from empty.
 func NullData(op client.Op) client.Op {

@@ -38,10 +38,10 @@ func FailuresPath(p string) string {
 	return path.Join(QueueOf(id), layout.ErrorsName) + "/" + nodepath.Name(id)
 }
 
-// IsRecord reports whether the node at p holds an item's errors or de-duplication key.
+// IsRecord reports whether the node at p holds an item's errors, result or de-duplication key.
 func IsRecord(p string) bool {
 	parent := path.Base(path.Dir(p))
-	return parent == layout.ErrorsName || parent == znode.JobKeysName
+	return parent == layout.ErrorsName || parent == layout.ResultsName || parent == znode.JobKeysName
 }
 
 // MayHaveFailures reports whether the item at p has been renamed, as every failure does.

@@ -27,7 +27,7 @@ var (
 	}
 )
 
-var queueFailRoutes = []route{
+var queueFailRoutes = append([]route{
 	{
 		method: "POST", path: queuePath + "/fail",
 		summary: "store the claimed item's error, and fail the item; with max_attempts, delay it if it has attempts left",
@@ -39,7 +39,7 @@ var queueFailRoutes = []route{
 		body: "the item's id", accepts: requeueJSON{}, id: "requeueItem", answer: postRequeue, guards: writeGuards,
 		returns: []response{noContent},
 	},
-}
+}, queueJobRoutes...)
 
 // The states in which a request can leave a claimed item.
 const (

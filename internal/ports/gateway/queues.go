@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
@@ -45,10 +44,10 @@ var queueRoutes = []route{
 		returns: []response{{http.StatusOK, mediaJSON, itemJSON{}}, noContent},
 	},
 	{
-		method: "POST", path: queuePath + "/ack", summary: "remove the claimed item and apply operations, atomically",
-		body: `{"then": operations}`, accepts: ackJSON{}, optional: true,
+		method: "POST", path: queuePath + "/ack", summary: "remove the claimed item, apply operations and store a result, atomically",
+		body: `{"then": operations, "result": value, "keep": duration}`, accepts: ackJSON{}, optional: true,
 		id: "ackItem", answer: postAck, guards: writeGuards,
-		returns: []response{{http.StatusOK, mediaJSON, transactionResultJSON{}}},
+		returns: []response{{http.StatusOK, mediaJSON, ackResultJSON{}}},
 	},
 	{
 		method: "POST", path: queuePath + "/release", summary: "return the claimed item to the queue, or move it to another",
@@ -89,7 +88,14 @@ type itemJSON struct {
 }
 
 type ackJSON struct {
-	Then []operationJSON `json:"then"` // operations to apply in the same transaction
+	Then   []operationJSON `json:"then"`   // operations to apply in the same transaction
+	Result *valueJSON      `json:"result"` // the job's result, up to 64 KiB, which the same transaction stores
+	Keep   *string         `json:"keep"`   // how long the queue keeps the result; the default is 10m
+}
+
+type ackResultJSON struct {
+	transactionResultJSON
+	Warnings []string `json:"warnings,omitempty"` // why the result was not stored
 }
 
 // enqueueJSON is the transaction operation that adds an item.
@@ -324,20 +330,4 @@ func (r *request) ackOp() (client.Op, error) {
 		return client.Op{}, err
 	}
 	return recipes.NewQueue(r.client, path).AckOp(r.hold.path)
-}
-
-func postAck(r *request) error {
-	remove, err := r.ackOp()
-	if err != nil {
-		return err
-	}
-	var body ackJSON
-	if err := r.readJSON(&body); err != nil {
-		return err
-	}
-	if err := r.runTransaction(&transactionJSON{Then: body.Then}, remove); err != nil {
-		return err
-	}
-	queueitem.ForgetFailures(r.ctx, r.client, nodepath.Parent(r.hold.path))
-	return nil
 }

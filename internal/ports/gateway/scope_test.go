@@ -91,6 +91,7 @@ var notInWalk = []string{
 	"getIndex", "getOpenAPI", "getCluster", "openSession", "renewSession", "closeSession", "rotateToken",
 	"makeItemDue", "cancelItem", // in TestQueueIsOperatedInNamespace
 	"failItem", "requeueItem", // in TestReleaseRefundsOrMovesAnItem
+	"getJob", "abortJob", "reportProgress", // in TestJobIsAbortedInNamespace
 	"ackItem", "releaseItem", "releasePermits",
 }
 

@@ -194,12 +194,18 @@ func postTransaction(r *request) error {
 	if err := r.readJSON(&t); err != nil {
 		return err
 	}
-	return r.runTransaction(&t)
+	answer, err := r.runTransaction(&t, r.write)
+	if err != nil {
+		return err
+	}
+	return r.reply(http.StatusOK, answer)
 }
 
-// runTransaction applies t and responds with its results. The operations in last are appended to
-// the then branch, but their results are not reported.
-func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
+// runTransaction applies t through write. That may append operations to the then branch, whose results
+// are not reported.
+func (r *request) runTransaction(
+	t *transactionJSON, write func(conditions, then, other []client.Op) (client.TxnResult, error),
+) (answer transactionResultJSON, _ error) {
 	var parts [3][]client.Op
 	var starts [3][]int // for each of the request's operations, the index in parts at which it starts
 	read := 0           // total size of the values read, in bytes
@@ -210,7 +216,7 @@ func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 				p.Branch, p.Operation = [3]string{"if", "then", "else"}[i], &at
 			}
 			if err != nil {
-				return err
+				return answer, err
 			}
 			starts[i] = append(starts[i], len(parts[i]))
 			parts[i] = append(parts[i], ops...)
@@ -220,10 +226,10 @@ func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 		}
 	}
 	if err := r.expect(min(read, wire.DataMax)); err != nil {
-		return err
+		return answer, err
 	}
 	r.parted = true
-	done, err := r.write(parts[0], append(parts[1], last...), parts[2])
+	done, err := write(parts[0], parts[1], parts[2])
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Index > 0 {
 		// Convert the index of the failed client operation to that of the request's operation. They
 		// can differ, because a put or an enqueue expands to several client operations.
@@ -236,15 +242,15 @@ func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 		e.Index = sort.SearchInts(append(starts[branch], len(parts[branch])), e.Index+1) - 1
 	}
 	if err != nil {
-		return err
+		return answer, err
 	}
-	answer := transactionResultJSON{Held: done.Held, Results: []resultJSON{}}
+	answer = transactionResultJSON{Held: done.Held, Results: []resultJSON{}}
 	operations, indexes := t.Then, starts[1]
 	if !done.Held {
 		operations, indexes, answer.Failed = t.Else, starts[2], &done.Failed
 		if check := t.If[done.Failed].Check; check != nil && len(t.Else) == 0 && r.mayOmitNamespace() {
 			if err := namespace.CheckCondition(r.ctx, r.client, check.Path); err != nil {
-				return err
+				return answer, err
 			}
 		}
 	}
@@ -267,10 +273,10 @@ func (r *request) runTransaction(t *transactionJSON, last ...client.Op) error {
 		}
 		if asked.Get != nil && result.Existed {
 			if err := one.setValue(result.Data, ""); err != nil {
-				return err
+				return answer, err
 			}
 		}
 		answer.Results = append(answer.Results, one)
 	}
-	return r.reply(http.StatusOK, answer)
+	return answer, nil
 }

@@ -206,7 +206,10 @@ func (s *search) transientCandidates(yield func(string) bool) {
 	}
 }
 
-func isTransient(n *znode.Node) bool { return n.Kind() == znode.Ephemeral || n.Kind() == znode.TTL }
+// isTransient excludes job results, which can outnumber the nodes that a search may examine.
+func isTransient(n *znode.Node) bool {
+	return n.Kind() == znode.Ephemeral || n.Kind() == znode.TTL && !n.IsJobResult()
+}
 
 func (s *search) selectRoots() {
 	if s.scope.patterns == nil {

@@ -35,6 +35,7 @@ const (
 	TicketPrefix  = "ticket-"   // a consumer that is about to claim an item
 	PausedName    = ".paused"   // child of a queue that delivers no items
 	ErrorsName    = ".errors"   // parent of the errors of a queue's items
+	ResultsName   = ".results"  // parent of the results and progress of a queue's items
 	FailedPrefix  = "~failed."  // a queue item that has failed
 	OriginMark    = "from="     // follows RetryInfix in an item that came from another queue
 	ClaimName     = "claim"     // child of a claimed queue item
