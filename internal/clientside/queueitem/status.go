@@ -29,8 +29,10 @@ const (
 	// namespace.
 	KeepDefault = 10 * time.Minute
 
-	progressTTL    = time.Hour
-	statusBytesMax = 64 << 10
+	// StatusBytesMax limits a result or progress.
+	StatusBytesMax = 64 << 10
+
+	progressTTL = time.Hour
 )
 
 // A Status is what an item's node cannot tell: its progress, or how it ended. It is stored at
@@ -61,11 +63,11 @@ func StatusOp(path, kind string, data []byte, keep time.Duration) client.Op {
 }
 
 func checkSize(op, path string, data []byte) error {
-	if len(data) <= statusBytesMax {
+	if len(data) <= StatusBytesMax {
 		return nil
 	}
-	const format = "the data has %d bytes and the limit is 64 KiB; store it elsewhere and pass its location"
-	return &client.Error{Code: client.ErrTooLarge.(client.Code), Op: op, Path: path, Detail: fmt.Sprintf(format, len(data))}
+	const detail = "the data exceeds 64 KiB; store it elsewhere and pass its location"
+	return &client.Error{Code: client.ErrTooLarge.(client.Code), Op: op, Path: path, Detail: detail}
 }
 
 // MayBeDueToStatus reports whether a transaction that err has rejected may succeed without its

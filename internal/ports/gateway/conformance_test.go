@@ -165,6 +165,8 @@ func TestOpenAPIMatchesTrafficOfEveryOperation(t *testing.T) {
 			taken := s.expect(t, 200, "POST /v1/queues/q/take", "", session)
 			item := taken.contender()
 			failed = taken.field(t, "id")
+			s.expect(t, 200, "POST /v1/queues/q/progress", "1%", "Coxswain-Hold: "+item.Hold)
+			cover("POST", "/v1/queues/q/progress")
 			if a := s.ask(t, "POST /v1/queues/q/"+end, "", "Coxswain-Hold: "+item.Hold); a.status >= 300 {
 				t.Errorf("%s: %v", end, a)
 			}
@@ -175,7 +177,9 @@ func TestOpenAPIMatchesTrafficOfEveryOperation(t *testing.T) {
 		for _, line := range []string{
 			"GET /v1/roots", "GET /v1/queues", "GET /v1/queues/later/items", "POST /v1/queues/later/items/" + delayed.Name + "/due",
 			`POST /v1/queues/later/cancel {"id":"` + delayed.Name + `"}`,
-			`POST /v1/queues/q/requeue {"id":"` + failed + `"}`, "POST /v1/queues/q/batch?take=1", "PUT /v1/queues/q/pause", "DELETE /v1/queues/q/pause",
+			"GET /v1/queues/q/jobs/" + failed[strings.LastIndex(failed, "/")+1:],
+			`POST /v1/queues/q/requeue {"id":"` + failed + `"}`, `POST /v1/queues/q/abort {"id":"` + failed + `"}`,
+			"POST /v1/queues/q/batch?take=1", "PUT /v1/queues/q/pause", "DELETE /v1/queues/q/pause",
 			"PUT /v1/queues/q/schedules/s?cron=@daily", "GET /v1/queues/q/schedules", "DELETE /v1/queues/q/schedules/s",
 			"POST /v1/limiters/l?rate=1&burst=1", "PUT /v1/limiters/l?rate=1&burst=1",
 			"POST /v1/queues/q job", "POST /v1/queues/q/take", "GET /v1/queues/q", "GET /v1/semaphores/s", "DELETE /v1/semaphores/s?ticket=" + permit.Ticket,
