@@ -14,6 +14,7 @@ require (
 	github.com/go-logr/logr v1.4.4 // routing OpenTelemetry's messages to the server log
 	github.com/go-zookeeper/zk v1.0.4 // tests: lock interoperability
 	github.com/golang/snappy v1.0.0 // reading and writing compressed snapshots
+	github.com/google/jsonschema-go v0.4.4 // checking configurations against their schemas
 	github.com/grpc-ecosystem/grpc-gateway/v2 v2.35.0 // the etcd port's HTTP status codes
 	github.com/jcmturner/gokrb5/v8 v8.4.4 // Kerberos
 	github.com/lni/dragonboat/v4 v4.0.0-20250723143628-076c7f6497dc // Raft and log storage
