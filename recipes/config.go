@@ -23,6 +23,7 @@ var ErrNoVersion = errors.New("no such version")
 //	/config/limits               {"rate":100}                         current value, plain JSON
 //	/config/limits/v-0000000007  {"value":{"rate":80},"by":"0x1f",…}  previous version
 //	/config/limits/v-0000000008  {"value":{"rate":100},…}             current version
+//	/config/limits/.schema       {"type":"object",…}                  optional; see WithSchema
 //
 // It provides these guarantees:
 //
@@ -48,8 +49,8 @@ var ErrNoVersion = errors.New("no such version")
 // Get costs two reads, the second served from the connected server's memory. Set costs the same two
 // reads and a write, and repeats all three on conflict after a growing random delay. Set also reads
 // the client's identity once. A watch costs one event and two reads per change. The service keeps
-// the current value in memory twice and older values once. Values are limited to 1 MiB minus a few
-// hundred bytes.
+// the current value in memory twice and older values once. A schema adds one local read and one
+// check to each operation. Values are limited to 1 MiB minus a few hundred bytes.
 //
 // A Config is stateless and safe for concurrent use. By comparison, Curator's SharedValue and
 // PersistentNode keep no history, while etcd and Consul may compact history at any time and do not
@@ -59,6 +60,7 @@ type Config[T any] struct {
 	path     string
 	keep     int // 0 to use the stored number
 	validate func(T) error
+	runCheck func(context.Context, func() error) error // see WithCheckRunner; may be nil
 }
 
 // A ConfigOption configures a [Config].
@@ -110,6 +112,9 @@ type configChange struct {
 	guarded bool
 	current client.Zxid
 	commit  CommitFunc
+
+	setsSchema bool
+	schema     []byte
 }
 
 // CommitWith writes the change through commit. Pass [Hold.Commit] to change a config only while a
@@ -144,7 +149,7 @@ func (cf *Config[T]) Get(ctx context.Context) (Versioned[T], error) {
 	if err != nil {
 		return Versioned[T]{}, failed("get", cf.path, err)
 	}
-	v, err := cf.versioned(r)
+	v, err := cf.versioned(ctx, r)
 	return v, failed("get", cf.path, err)
 }
 
@@ -165,7 +170,7 @@ func (cf *Config[T]) Update(ctx context.Context, f func(T) (T, error), options .
 	v, err := cf.write(ctx, configChangeOf(options), func(r *revision) (value T, _ []client.Op, err error) {
 		var present Versioned[T]
 		if r.version > 0 {
-			if present, err = cf.versioned(*r); err != nil {
+			if present, err = cf.versioned(ctx, *r); err != nil {
 				return value, nil, err
 			}
 		}
@@ -215,7 +220,8 @@ func (cf *Config[T]) At(ctx context.Context, version int64) (Versioned[T], error
 }
 
 // History returns the retained versions, newest first, including a current value that was written
-// directly to the node. Unusable versions have Err set. A nonexistent path has an empty history.
+// directly to the node. Unusable versions have Err set. Like At, History does not check stored
+// versions against the current schema. A nonexistent path has an empty history.
 func (cf *Config[T]) History(ctx context.Context) ([]Versioned[T], error) {
 	// Read a directly written value first, because a concurrent Set moves it into the history.
 	direct, err := cf.direct(ctx)
@@ -245,7 +251,10 @@ func (cf *Config[T]) direct(ctx context.Context) (Versioned[T], error) {
 	if !r.external {
 		return Versioned[T]{}, err
 	}
-	v, err := cf.versioned(r)
+	v, err := cf.versioned(ctx, r)
+	if err != nil && !errors.Is(err, ErrInvalid) {
+		return Versioned[T]{}, err
+	}
 	v.Comment, v.Err = "written directly to the node", err
 	return v, nil
 }
@@ -273,7 +282,7 @@ func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revi
 		if err != nil {
 			return Versioned[T]{}, err
 		}
-		data, err := cf.encode(value)
+		data, schemaOps, err := cf.prepare(ctx, &r, ch, value)
 		if err != nil {
 			return Versioned[T]{}, err
 		}
@@ -281,7 +290,7 @@ func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revi
 		if err != nil {
 			return Versioned[T]{}, err
 		}
-		stat, overtaken, err := r.replace(ctx, cf.c, cf.path, data, ch, keep, guards)
+		stat, overtaken, err := r.replace(ctx, cf.c, cf.path, data, ch, keep, append(guards, schemaOps...))
 		if !overtaken {
 			if err != nil {
 				return Versioned[T]{}, err
@@ -294,13 +303,17 @@ func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revi
 	}
 }
 
-// versioned decodes the current value in r.
-func (cf *Config[T]) versioned(r revision) (Versioned[T], error) {
+// versioned checks and decodes the current value in r.
+func (cf *Config[T]) versioned(ctx context.Context, r revision) (Versioned[T], error) {
 	if r.version == 0 {
 		return Versioned[T]{}, fmt.Errorf("%w: the config has no value", ErrNoVersion)
 	}
-	value, err := cf.decode(r.data)
-	return Versioned[T]{Value: value, Version: r.version, Zxid: r.stat.Mzxid, Time: time.UnixMilli(r.stat.MtimeMS)}, err
+	v := Versioned[T]{Version: r.version, Zxid: r.stat.Mzxid, Time: time.UnixMilli(r.stat.MtimeMS)}
+	err := cf.conforms(ctx, r.schema, r.data)
+	if err == nil {
+		v.Value, err = cf.decode(r.data)
+	}
+	return v, err
 }
 
 // fromHistory decodes a history entry.

@@ -8,9 +8,9 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 )
 
-// Delete removes the value and its history, or returns [ErrNoVersion] if there is neither. If the
-// node has other children, such as nested configs, they are kept and the node is emptied instead.
-// [IfCurrent] applies as in [Config.Set].
+// Delete removes the value, its history and its schema, or returns [ErrNoVersion] if none exists.
+// If the node has other children, such as nested configs, they are kept and the node is emptied
+// instead. [IfCurrent] applies as in [Config.Set].
 //
 // A history of the default length is deleted atomically with the value. A much longer history is
 // deleted in several transactions, oldest versions first, so a Delete that fails may already have
@@ -25,7 +25,7 @@ func (cf *Config[T]) delete(ctx context.Context, ch configChange) error {
 		if err != nil {
 			return err
 		}
-		if r.version == 0 && len(r.kept) == 0 {
+		if r.version == 0 && len(r.kept) == 0 && r.schema == nil {
 			return fmt.Errorf("%w: the config has no value", ErrNoVersion)
 		}
 		if err := ch.allowed(&r); err != nil {
@@ -50,10 +50,15 @@ func (r *revision) deleteOps(path string) (ops []client.Op, complete bool) {
 	for _, number := range r.kept[:min(len(r.kept), pruneMax)] {
 		ops = append(ops, client.DeleteTreeOp(versionPath(path, number)))
 	}
-	switch {
-	case len(r.kept) > pruneMax:
+	if len(r.kept) > pruneMax {
 		return ops, false
-	case r.stat.NumChildren > int64(len(r.kept)):
+	}
+	own := len(r.kept)
+	if r.schema != nil {
+		ops = append(ops, client.DeleteTreeOp(schemaPath(path)))
+		own++
+	}
+	if r.stat.NumChildren > int64(own) {
 		return append(ops, client.SetOp(path, nil)), true
 	}
 	return append(ops, client.DeleteOp(path)), true

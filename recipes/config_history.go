@@ -68,6 +68,9 @@ type revision struct {
 	stat client.Stat // zero if the node does not exist
 	kept []int64     // the versions in the history, ascending
 
+	schema     []byte      // nil if there is none
+	schemaZxid client.Zxid // mzxid of its node
+
 	newestRecord []byte // the encoded versionRecord of the newest version; nil if it was not read
 
 	version  int64 // version number of data; 0 if data is empty
@@ -98,16 +101,26 @@ func readRevision(ctx context.Context, c *client.Client, path string, options ..
 			return revision{}, fmt.Errorf("%w: too many children for one response; use a dedicated path for the config", client.ErrTooMany)
 		}
 		r := revision{zxid: zxid, data: node.Data, stat: node.Stat, kept: numbers(children.Children)}
+		level := client.AtLeast(zxid)
+		if c.Level() == client.Stale {
+			level = freshest(c)
+		}
+		if slices.Contains(children.Children, layout.SchemaName) {
+			schema, err := c.Get(ctx, schemaPath(path), level)
+			if errors.Is(err, client.ErrNoNode) || err == nil && schema.Stat.Mzxid > zxid {
+				continue // the schema changed between the two reads
+			} else if err != nil {
+				return revision{}, err
+			}
+			// An empty node is a damaged schema, not a missing one.
+			r.schema, r.schemaZxid = append([]byte{}, schema.Data...), schema.Stat.Mzxid
+		}
 		switch newest := r.newest(); {
 		case len(r.data) == 0: // created as a parent, or emptied
 			return r, nil
 		case newest == 0, r.stat.Pzxid < r.stat.Mzxid:
 			r.external = true
 		default:
-			level := client.AtLeast(zxid)
-			if c.Level() == client.Stale {
-				level = freshest(c)
-			}
 			version, err := c.Get(ctx, versionPath(path, newest), level)
 			if errors.Is(err, client.ErrNoNode) || err == nil && version.Stat.Mzxid > zxid {
 				continue // the config changed between the two reads

@@ -2,7 +2,9 @@ package recipes
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -101,30 +103,44 @@ func (w *ConfigWatch[T]) look(ctx context.Context, fresh client.ReadOption) erro
 		return err
 	}
 	w.seen = r.zxid
-	v, wrong := cf.versioned(r)
-	if wrong == nil {
-		w.show(v, nil)
-		return nil
-	}
-	v = Versioned[T]{}
-	if w.latest.now().value.Version == 0 && errors.Is(wrong, ErrInvalid) {
-		if v, err = w.lastGood(ctx); err != nil {
+	v, wrong := cf.versioned(ctx, r)
+	switch {
+	case errors.Is(wrong, ErrInvalid):
+		if v, err = w.lastGood(ctx, &r); err != nil {
 			return err
 		}
+	case wrong != nil && !errors.Is(wrong, ErrNoVersion):
+		return wrong
 	}
 	w.show(v, failed("watch", cf.path, wrong))
 	return nil
 }
 
-// lastGood returns the newest valid version of the history, or Version 0 if there is none.
-func (w *ConfigWatch[T]) lastGood(ctx context.Context) (Versioned[T], error) {
-	versions, err := w.config.History(ctx)
-	for _, v := range versions {
-		if v.Err == nil {
-			return v, nil
+// lastGood returns the newest valid version in r's history if that is newer than the published
+// value, and otherwise version 0. A running watch needs it too, because it may have skipped a valid
+// version that was overwritten at once.
+func (w *ConfigWatch[T]) lastGood(ctx context.Context, r *revision) (Versioned[T], error) {
+	cf, published := w.config, w.latest.now().value.Zxid
+	for _, number := range slices.Backward(r.kept) {
+		e, err := readVersion(ctx, cf.c, cf.path, number)
+		if errors.Is(err, ErrNoVersion) || err == nil && e.stat.Mzxid > r.zxid {
+			continue // the config has changed since r, so an event follows
+		} else if err != nil {
+			return Versioned[T]{}, err
+		}
+		v := cf.fromHistory(e)
+		if v.Zxid <= published {
+			break
+		}
+		var record versionRecord
+		if v.Err != nil || json.Unmarshal(e.data, &record) != nil {
+			continue
+		}
+		if err := cf.conforms(ctx, r.schema, record.Value); !errors.Is(err, ErrInvalid) {
+			return v, err
 		}
 	}
-	return Versioned[T]{}, err
+	return Versioned[T]{}, nil
 }
 
 // show publishes v, unless v has no version or is already the published value. v need not be newer

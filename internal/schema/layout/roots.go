@@ -14,6 +14,7 @@ const (
 	BarriersRoot   = "/barriers"
 	GroupsRoot     = "/groups"
 	OnceRoot       = "/once"
+	PartitionsRoot = "/partitions"
 )
 
 // PathOf resolves the name of a recipe, for every client. A name that starts with a slash is a path,

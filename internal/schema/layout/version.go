@@ -9,6 +9,9 @@ import (
 // VersionPrefix starts the names of a configuration's versions.
 const VersionPrefix = "v-"
 
+// SchemaName is the child of a configuration that holds its JSON Schema.
+const SchemaName = ".schema"
+
 // VersionName returns the name of a configuration's version, padded like a sequential node.
 func VersionName(number int64) string {
 	return fmt.Sprintf("%s%0*d", VersionPrefix, SequenceDigits, number)
