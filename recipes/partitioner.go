@@ -65,12 +65,11 @@ func (p *Partitioner) Join(ctx context.Context, member string) (*Partitions, err
 	if member == "" {
 		return nil, &Error{Op: "join", Path: p.path, Err: client.ErrBadArguments, Detail: "a member needs a unique name"}
 	}
-	members := p.membersPath()
-	watch, err := p.c.AddWatch(ctx, members, client.Recursive(), client.WithNodeData())
+	watch, err := p.c.AddWatch(ctx, p.membersPath(), client.Recursive(), client.WithNodeData())
 	if err != nil {
 		return nil, failed("join", p.path, err)
 	}
-	registration, err := p.c.Register(ctx, nodepath.Join(members, escapeName(member)), []byte(p.signature), client.ContainerParents())
+	registration, err := p.c.Register(ctx, p.memberPath(member), []byte(p.signature), client.ContainerParents())
 	if err != nil {
 		watch.Close()
 		return nil, failed("join", p.path, err)
@@ -79,3 +78,9 @@ func (p *Partitioner) Join(ctx context.Context, member string) (*Partitions, err
 }
 
 func (p *Partitioner) membersPath() string { return nodepath.Join(p.path, "members") }
+
+func (p *Partitioner) memberPath(member string) string {
+	return nodepath.Join(p.membersPath(), escapeName(member))
+}
+
+func (p *Partitioner) locksPath() string { return nodepath.Join(p.path, "locks") }

@@ -324,7 +324,7 @@ func (p *Partitions) handle(e assignmentEvent) {
 // when the user is done.
 func (p *Partitions) own(line context.Context, t *assignment) {
 	defer t.cancel()
-	hold, err := NewLock(p.of.c, nodepath.Join(p.of.path, "locks/p-"+escapeName(t.name))).Acquire(line)
+	hold, err := NewLock(p.of.c, p.of.LockPath(t.name)).Acquire(line)
 	if err != nil {
 		if line.Err() != nil {
 			err = nil

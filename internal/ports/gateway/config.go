@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -10,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/frontend/nodejson"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
@@ -25,15 +27,18 @@ const configPath = "/v1/config/{name...}"
 var configRoutes = []route{
 	{
 		method: "GET", path: configPath, summary: "read a configuration's JSON value",
-		params: []param{{"version", "version to read instead of the latest", openapi.Integer}, {"history", "list the retained versions, newest first", openapi.Boolean}, followParam, staleParam},
-		id:     "getConfig", answer: getConfig, guards: []string{ifMatch, ifNoneMatch},
+		params: []param{{"version", "version to read instead of the latest", openapi.Integer}, {"history", "list the retained versions, newest first", openapi.Boolean},
+			{"schema", "read the JSON Schema instead of the value; {} if there is none", openapi.Boolean}, followParam, staleParam},
+		id: "getConfig", answer: getConfig, guards: []string{ifMatch, ifNoneMatch},
 		returns: []response{{http.StatusOK, mediaJSON, json.RawMessage{}}, {http.StatusOK, mediaJSON, historyJSON{}}, {http.StatusOK, mediaEvents, nodejson.Version{}}, notModified},
 	},
 	{
 		method: "PUT", path: configPath, summary: "write a new version; use If-Match for compare-and-swap", body: "the JSON value",
-		params: []param{commentParam},
-		id:     "setConfig", answer: putConfig, guards: []string{holdHeader, keyHeader, ifMatch, ifNoneMatch}, accepts: json.RawMessage{},
-		returns: []response{{http.StatusOK, mediaJSON, nodejson.Version{}}},
+		params: []param{commentParam,
+			{"schema", `the body is {"schema": …, "value": …}: also replace the JSON Schema, or remove it with {}`, openapi.Boolean},
+			{"check", "only check the body against the schema, and respond with 204", openapi.Boolean}},
+		id: "setConfig", answer: putConfig, guards: []string{holdHeader, keyHeader, ifMatch, ifNoneMatch}, accepts: json.RawMessage{},
+		returns: []response{{http.StatusOK, mediaJSON, nodejson.Version{}}, noContent},
 	},
 	{
 		method: "POST", path: configPath, summary: "roll back by saving an earlier value as a new version",
@@ -56,7 +61,13 @@ func (r *request) config() (*jsonConfig, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
-	return recipes.NewConfig[json.RawMessage](r.client, path), path, nil
+	return r.configVia(r.client, path), path, nil
+}
+
+// configVia returns the configuration at path, whose schema checks take turns within the namespace.
+func (r *request) configVia(c *client.Client, path string) *jsonConfig {
+	run := r.gateway.schemas.runner(cmp.Or(r.shared.Peer().Namespace(), string(r.scope)))
+	return recipes.NewConfig(c, path, recipes.WithCheckRunner[json.RawMessage](run))
 }
 
 func getConfig(r *request) error {
@@ -72,12 +83,17 @@ func getConfig(r *request) error {
 		return err
 	}
 	history, err := r.flag("history")
-	if err != nil {
+	schema, schemaErr := r.flag("schema")
+	if err := cmp.Or(err, schemaErr); err != nil {
 		return err
 	}
 	switch follow, err := r.flag(followParam.name); {
 	case err != nil:
 		return err
+	case schema && (follow || history || chosen || r.match.given):
+		return problem.BadRequest("schema cannot be combined with follow, version, history or If-Match")
+	case schema:
+		return r.replySchema(config, path)
 	case follow && (history || chosen || r.match.given):
 		return problem.BadRequest("follow cannot be combined with version, history or If-Match")
 	case follow:
@@ -114,7 +130,7 @@ func getConfig(r *request) error {
 // is absent or invalid, events carry an error field.
 func (r *request) followConfig(path string) error {
 	return r.followLatest(path, "config", instanceFilter{}, func(reader *client.Client, opened client.Stat) (*snapshots, error) {
-		watch, err := recipes.NewConfig[json.RawMessage](reader, path).Watch(r.ctx)
+		watch, err := r.configVia(reader, path).Watch(r.ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -165,13 +181,55 @@ func (r *request) replyHistory(config *jsonConfig, path string) error {
 	return r.reply(http.StatusOK, answer)
 }
 
-func putConfig(r *request) error {
-	var value json.RawMessage
-	if err := r.readJSON(&value); err != nil {
+func (r *request) replySchema(config *jsonConfig, path string) error {
+	if err := r.expectValue(nodepath.Join(path, layout.SchemaName)); err != nil {
 		return err
 	}
+	schema, err := config.Schema(r.ctx)
+	switch {
+	case err != nil:
+		return err
+	case schema == nil:
+		schema = []byte("{}")
+	case !json.Valid(schema):
+		return &problem.Problem{Status: http.StatusConflict, Code: "NotJSON", Path: path, Detail: "the schema of " + path + " is not JSON; replace it"}
+	}
+	return r.reply(http.StatusOK, json.RawMessage(schema))
+}
+
+func putConfig(r *request) error {
+	var body struct {
+		Schema json.RawMessage `json:"schema"`
+		Value  json.RawMessage `json:"value"`
+	}
+	var schema []recipes.ConfigSetOption
+	withSchema, err := r.flag("schema")
+	check, checkErr := r.flag("check")
+	switch {
+	case err != nil || checkErr != nil:
+	case withSchema:
+		if err = r.readJSON(&body); err == nil && (body.Value == nil || !bytes.HasPrefix(body.Schema, []byte("{"))) {
+			err = problem.BadRequest(`with ?schema=true, the body is {"schema": OBJECT, "value": VALUE}`)
+		}
+		schema = append(schema, recipes.WithSchema(body.Schema))
+	default:
+		err = r.readJSON(&body.Value)
+	}
+	if err := cmp.Or(err, checkErr); err != nil {
+		return err
+	}
+	if check {
+		config, _, err := r.config()
+		if err != nil {
+			return err
+		}
+		if err := config.Check(r.ctx, body.Value, schema...); err != nil {
+			return err
+		}
+		return r.replyEmpty(http.StatusNoContent)
+	}
 	return r.changeConfig(func(config *jsonConfig, options ...recipes.ConfigSetOption) (configVersion, error) {
-		return config.Set(r.ctx, value, options...)
+		return config.Set(r.ctx, body.Value, append(options, schema...)...)
 	})
 }
 
@@ -216,7 +274,11 @@ func (r *request) changeConfig(change func(*jsonConfig, ...recipes.ConfigSetOpti
 	}
 	r.w.Header().Set("ETag", etag(v.Zxid))
 	r.zxid = v.Zxid
-	return r.reply(http.StatusOK, nodejson.NewVersion(path, &configVersion{Version: v.Version, Zxid: v.Zxid, Time: v.Time}))
+	written := configVersion{Version: v.Version, Zxid: v.Zxid, Time: v.Time}
+	if r.Method == http.MethodPost { // the caller of a rollback does not have the value
+		written.Value = v.Value
+	}
+	return r.reply(http.StatusOK, nodejson.NewVersion(path, &written))
 }
 
 // configGuard converts If-Match and If-None-Match to options for a configuration write. For an

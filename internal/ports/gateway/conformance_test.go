@@ -159,6 +159,9 @@ func TestOpenAPIMatchesTrafficOfEveryOperation(t *testing.T) {
 		}
 		permit := s.expect(t, 200, "POST /v1/semaphores/s?permits=1", "", session).contender()
 		cover("POST", "/v1/semaphores/s")
+		member := `{"member":"a","partitions":["p"]}`
+		joined := s.expect(t, 200, "POST /v1/partitions/p/join", member, session).contender()
+		cover("POST", "/v1/partitions/p/join")
 		var failed string
 		for _, end := range []string{"release", "ack", "fail"} {
 			s.expect(t, 201, "POST /v1/queues/q", "job")
@@ -192,6 +195,7 @@ func TestOpenAPIMatchesTrafficOfEveryOperation(t *testing.T) {
 			"PUT /v1/config/c 1", "POST /v1/config/c?rollback=1", "GET /v1/config/c", "GET /v1/config/c?history=true",
 			`PUT /v1/services/s/i {"address":"127.0.0.1:1","tags":["t"],"check":{"ttl":"1h"}}`, "PUT /v1/services/s/i/health",
 			"GET /v1/services?instances=true", "GET /v1/services/s", "GET /v1/prometheus/targets", "DELETE /v1/services/s/i",
+			"POST /v1/partitions/p/assignment " + member, "DELETE /v1/partitions/p/join?ticket=" + joined.Ticket,
 			"GET /v1/sessions", "GET /v1/sessions/" + other, "DELETE /v1/sessions/" + other,
 			"GET /v1/session", "PUT /v1/session", "DELETE /v1/session",
 		} {

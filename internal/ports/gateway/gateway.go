@@ -33,6 +33,7 @@ type Gateway struct {
 	clients     *pool.Pool
 	checks      *healthcheck.Runner
 	slots       slots
+	schemas     schemaChecks
 	feeds       feeds
 	limits      *limits
 	mux         *http.ServeMux

@@ -11,6 +11,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/valueschema"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
@@ -81,6 +82,13 @@ func (r *request) classify(err error) *problem.Problem {
 	if e, ok := errors.AsType[*recipes.Error](err); ok {
 		if _, differs := errors.AsType[*recipes.PermitsError](err); differs {
 			return &problem.Problem{Status: http.StatusConflict, Code: "Permits", Path: e.Path, Detail: err.Error()}
+		}
+		if _, rejected := errors.AsType[*valueschema.Error](err); rejected {
+			p := &problem.Problem{Status: http.StatusUnprocessableEntity, Code: "Invalid", Path: e.Path, Detail: err.Error()}
+			if e.Op == "get" { // the stored value is at fault, not the request
+				p.Status = http.StatusConflict
+			}
+			return p
 		}
 		for target, p := range recipeProblems {
 			if errors.Is(err, target) {

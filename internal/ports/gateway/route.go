@@ -48,7 +48,7 @@ func routes() []route {
 	all := slices.Concat(indexRoutes, openapiRoutes, nodeRoutes, childRoutes, treeRoutes, transactionRoutes, ownSessionRoutes, lockRoutes,
 		clusterRoutes, accessRoutes, explainRoutes, sessionRoutes, changeRoutes,
 		watchRoutes, serviceRoutes, prometheusRoutes, electionRoutes, configRoutes, namespaceRoutes, usageRoutes, tokenRoutes,
-		semaphoreRoutes, queueRoutes, queueBatchRoutes, queueFailRoutes, queueControlRoutes, queueItemRoutes, limiterRoutes)
+		semaphoreRoutes, queueRoutes, queueBatchRoutes, queueFailRoutes, queueControlRoutes, queueItemRoutes, limiterRoutes, partitionRoutes)
 	for i := range all {
 		all[i].params = append(slices.Clip(all[i].params), namespaceParam)
 		if slices.Contains(all[i].guards, keyHeader) {
