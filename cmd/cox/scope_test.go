@@ -73,7 +73,7 @@ var walk = []walkStep{
 	{"once y key -- true", "", onPath},
 	{"barrier raise y", "", onPath}, {"barrier lift y", "", onPath}, {"barrier wait y", "", onPath},
 	{"service register --persistent y a 10.0.0.2:80", "", onPath}, {"service deregister y a", "", onPath},
-	{"config set y 1", "", onPath}, {"config rollback y 1", "", onPath}, {"config delete y", "", onPath},
+	{"config set y 1", "", onPath}, {"create /config/y/.schema {}\nconfig schema y", "{}", onPath}, {"config rollback y 1", "", onPath}, {"config delete y", "", onPath},
 	{"connect\nget /data", "inside", onPath}, {"close\nconnect $SERVERS\nget /data", "inside", onPath},
 
 	{"role set contractor cdrw /", "", 0}, {"user add carol contractor --no-password", "", 0},

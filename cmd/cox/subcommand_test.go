@@ -110,6 +110,7 @@ var scenarios = []scenario{
 	{"config get", twoVersions + "it c", "--version 1"},
 	{"config set", "it c 1; cox config history c", "--comment why, --if-zxid 1"},
 	{"config set", "echo 1 >f; it c", "--data-file f"},
+	{"config set", `echo '{"type":"string"}' >f; it c 1`, "--schema f"},
 	{"config history", asRoot + twoVersions + "it c", "--users"},
 	{"config rollback", twoVersions + "it c 1; cox config history c", "--comment why, --if-zxid 0"},
 	{"config delete", twoVersions + "it c", "--if-zxid 0"},

@@ -132,6 +132,7 @@ var jsonTables = map[string][]jsonTable{
 	"configuration": {
 		{"config get, config set, config rollback, config watch", servicecmd.ConfigRecord{}, "´set´ and ´rollback´ print the new version, and ´watch´ prints one line per version."},
 		{"config history", servicecmd.ConfigHistoryRecord{}, ""},
+		{"config schema", servicecmd.ConfigSchemaRecord{}, ""},
 		{"config list", servicecmd.ConfigListRecord{}, ""},
 		{"Configuration summary", servicecmd.ConfigSummary{}, ""},
 	},

@@ -2,6 +2,8 @@ package servicecmd
 
 import (
 	"encoding/json"
+	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"time"
@@ -20,6 +22,7 @@ import (
 var (
 	commentOption = parse.Setting("m", "comment", "TEXT", "comment to store with the version")
 	ifZxidOption  = parse.Setting("", "if-zxid", "ZXID", "require that this transaction wrote the current value; 0 requires no value")
+	schemaOption  = parse.Setting("", "schema", "FILE", "also replace the JSON Schema with FILE; {} removes it (not in the shell or a script)")
 )
 
 func ConfigVerb() *command.Verb {
@@ -43,13 +46,19 @@ func ConfigVerb() *command.Verb {
 		}, {
 			Syntax: parse.Syntax{
 				Name: "set", Args: "NAME [VALUE]", ArgsMin: 1, ArgsMax: 2, Paths: 1,
-				Options: []parse.Option{commentOption, ifZxidOption, parse.DataFile},
+				Options: []parse.Option{commentOption, ifZxidOption, schemaOption, parse.DataFile},
 			},
 			Summary: "store a JSON value as a new version",
 			Details: `The last 50 versions are retained. Use - as VALUE to read standard input.
+If the configuration has a schema, a value that does not match it is rejected.
 
-  config set limits '{"rate": 100}' -m "for the sale"`,
+  config set limits '{"rate": 100}' -m "for the sale"
+  cox config set limits '{"rate": 100}' --schema limits.schema.json`,
 			Run: holdcmd.Under(layout.ConfigRoot, configSet),
+		}, {
+			Syntax:  parse.Syntax{Name: "schema", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Summary: "print the JSON Schema",
+			Run:     holdcmd.Under(layout.ConfigRoot, configSchema), ReadOnly: command.Always,
 		}, {
 			Syntax: parse.Syntax{
 				Name: "history", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
@@ -77,7 +86,7 @@ func ConfigVerb() *command.Verb {
 				Name: "delete", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 				Options: []parse.Option{ifZxidOption},
 			},
-			Summary: "remove a value and its history",
+			Summary: "remove a value, its history and its schema",
 			Details: `Nested configurations stay: deleting pay does not affect pay/limits.`,
 			Run:     holdcmd.Under(layout.ConfigRoot, configDelete),
 		}},
@@ -199,6 +208,13 @@ func configSet(c *command.Call, path string) error {
 	if err != nil {
 		return &parse.UsageError{Text: "config set: the value is not JSON: " + err.Error()}
 	}
+	if c.Has(schemaOption.Long) {
+		schema, err := readSchema(c)
+		if err != nil {
+			return err
+		}
+		options = append(options, recipes.WithSchema(schema))
+	}
 	config, _, err := openConfig(c, path)
 	if err != nil {
 		return err
@@ -210,6 +226,54 @@ func configSet(c *command.Call, path string) error {
 		return err
 	}
 	return c.Print(newConfigRecord(path, "set", v))
+}
+
+// readSchema returns the JSON in the file that --schema names. An empty file is an error, so that a
+// failed generator cannot remove a schema.
+func readSchema(c *command.Call) ([]byte, error) {
+	if !c.Single() {
+		return nil, c.Misuse("--schema is not available in the shell or in scripts")
+	}
+	name := c.Values[schemaOption.Long]
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := parse.ReadData(f, name)
+	if err != nil {
+		return nil, err
+	}
+	if data, err = parse.JSONValue(data); err != nil {
+		return nil, &parse.UsageError{Text: "config set: " + name + " is not JSON: " + err.Error()}
+	}
+	return data, nil
+}
+
+type ConfigSchemaRecord struct {
+	Path   string          `json:"path"`   // the configuration's path
+	Schema json.RawMessage `json:"schema"` // its JSON Schema
+}
+
+func (r *ConfigSchemaRecord) PrintText(o *render.Output) { o.Printf("%s\n", string(r.Schema)) }
+
+func configSchema(c *command.Call, path string) error {
+	config, _, err := openConfig(c, path)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.RequestContext()
+	defer cancel()
+	switch schema, err := config.Schema(ctx); {
+	case err != nil:
+		return err
+	case schema == nil:
+		return fmt.Errorf("%w: %s has no schema; add one with config set --schema", client.ErrNoNode, path)
+	case !json.Valid(schema):
+		return fmt.Errorf("%w: the schema of %s is not JSON; replace it with config set --schema", recipes.ErrInvalid, path)
+	default:
+		return c.Print(&ConfigSchemaRecord{path, schema})
+	}
 }
 
 func configHistory(c *command.Call, path string) error {

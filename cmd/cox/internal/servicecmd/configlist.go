@@ -33,11 +33,11 @@ func (r *ConfigListRecord) PrintText(o *render.Output) {
 }
 
 // configList lists the configurations under folder. Any node with data counts, even if cox config
-// did not write it, except for version nodes.
+// did not write it, except for versions and schemas.
 func configList(c *command.Call, folder string) error {
 	r := &ConfigListRecord{Configs: []ConfigSummary{}}
 	_, complete, err := bulk.CheckedSubtree(c, folder, func(e client.Entry) error {
-		if e.Stat.DataLength > 0 && layout.ParseVersion(path.Base(e.Path)) == 0 {
+		if base := path.Base(e.Path); e.Stat.DataLength > 0 && layout.ParseVersion(base) == 0 && base != layout.SchemaName {
 			name := strings.TrimPrefix(e.Path, layout.ConfigRoot+"/")
 			r.Configs = append(r.Configs, ConfigSummary{name, e.Path, e.Stat.MtimeMS})
 		}
