@@ -9,6 +9,8 @@ import (
 type uploader struct {
 	writer proposer.Writer // never closes, because a write may outlast its connection by hangUpGrace
 	opened uint64          // number of the latest upload; guarded by the proposer's lock
+
+	resumer uint64 // number of the latest upload that tried to resume; used only by the scheduler
 }
 
 func newUploader() *uploader {
@@ -47,13 +49,22 @@ func (u *upload) Poll() (sent int, paused bool) {
 		if u.number != 0 || paused {
 			return
 		}
-		if from, found := st.FindResumable(u.user, u.request); found {
+		from, found := st.FindResumable(u.user, u.request)
+		if !found {
+			return
+		}
+		// Writes with equal values match the same parts. If several tried to resume them at once, all
+		// but one would open an empty upload, and could exceed the number of open uploads.
+		_, decided := st.Uploaded(self, c.uploader.resumer)
+		paused = c.uploader.resumer != 0 && !decided
+		if !paused {
 			resume = func(b *batch) { b.Commands.ResumeUpload(u.assignNumber(), u.user, u.key, from) }
 		}
 	})
 	if resume != nil {
 		u.resuming = true
 		c.proposer.Add(resume)
+		c.uploader.resumer = u.number
 	}
 	return u.sent, paused || u.resuming
 }

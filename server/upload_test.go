@@ -41,6 +41,45 @@ func TestUploadIsCompletedAtOnceOrNeverForClientThatExits(t *testing.T) {
 	}
 }
 
+// Writes with equal values all match the parts of an abandoned one, but only one can resume it.
+func TestAbandonedUploadIsResumedByOneEqualWrite(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s, log := startSlowLog(t, 0)
+		const partBytes = 50_000
+		request, c := make([]byte, 300_000), &caller{backend: &s.backend}
+		abandoned := &upload{caller: c}
+		s.proposer.Add(func(b *batch) {
+			b.Commands.OpenUpload(abandoned.assignNumber(), "", "")
+			b.Commands.Part(abandoned.number, 0, request[:partBytes])
+		})
+		abandoned.Close()
+		synctest.Wait()
+
+		writes := make([]upload, 16)
+		poll := func() (resumed, opened, paused int) {
+			synctest.Wait()
+			for i := range writes {
+				u := &writes[i]
+				u.caller, u.request = c, request
+				sent, waits := u.Poll()
+				resumed += sent
+				opened += min(int(u.number), 1)
+				if waits {
+					paused++
+				}
+			}
+			return resumed, opened, paused
+		}
+		log.stall()
+		poll()
+		log.resume()
+		time.Sleep(100 * time.Millisecond) // virtual
+		if resumed, opened, paused := poll(); resumed != partBytes || opened != 1 || paused != 0 {
+			t.Errorf("%d bytes were resumed in %d uploads, and %d writes wait", resumed, opened, paused)
+		}
+	})
+}
+
 // loseUpload makes the state give up the next upload of s after its first part.
 func loseUpload(s *Server, log *slowLog) {
 	log.stall()
