@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"time"
 
 	"github.com/coxswain-io/coxswain/internal/core/state"
@@ -103,6 +104,7 @@ func (s *Server) newArchive() *archive.Archive {
 	}
 	return archive.New(archive.Config{
 		Dir: s.config.BackupDir, Every: s.config.BackupEvery, Keep: s.config.BackupKeep, Server: uint64(s.me), Write: s.Backup,
+		Memo: filepath.Join(s.config.DataDir, "last-backup"),
 		Position: func() (cluster string, zxid znode.Zxid) {
 			s.replica.read(func(st *store) { cluster, zxid = st.Cluster().String(), st.Zxid() })
 			return cluster, zxid

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -49,6 +50,7 @@ type Config struct {
 	Every  time.Duration // interval between backups
 	Keep   int           // number of backups to keep
 	Server uint64        // this server's ID
+	Memo   string        // file in which the server remembers its last backup across restarts
 
 	Write func(ctx context.Context, w io.Writer) error // writes a backup
 	// Position returns the server's cluster ID and current zxid.
@@ -60,9 +62,11 @@ type Config struct {
 
 // Archive is a directory of backups.
 type Archive struct {
-	config Config
-	duty   *duty.Duty
-	pruned string // name of the newest backup at the last pruning
+	config  Config
+	duty    *duty.Duty
+	open    func(string) (*os.File, error)
+	pruned  string // name of the newest backup at the last pruning
+	written string // name of the last backup that this server wrote, if known
 
 	newestSeconds atomic.Int64 // Unix time of the newest backup, or 0 if there is none
 	newestBytes   atomic.Int64
@@ -87,7 +91,7 @@ func (a *Archive) Failing() (since time.Time, err error) {
 
 // New returns an archive, which does nothing before Run.
 func New(config Config) *Archive {
-	a := &Archive{config: config}
+	a := &Archive{config: config, open: os.Open}
 	a.duty = duty.New(a.report)
 	return a
 }
@@ -191,6 +195,10 @@ func (a *Archive) save(ctx context.Context) error {
 	}
 	if err := file.Finish(); err != nil {
 		return err
+	}
+	a.written = filepath.Base(path)
+	if err := os.WriteFile(a.config.Memo, []byte(a.written), 0o600); err != nil {
+		a.config.Log.Warn().Err(err).Msg("cannot remember the latest backup")
 	}
 	a.newestSeconds.Store(began.Unix())
 	a.newestBytes.Store(bytes)

@@ -146,6 +146,21 @@ func TestARestartNeitherSkipsNorRepeatsABackup(t *testing.T) {
 	})
 }
 
+func TestUnreadableBackupCountsOnlyForItsWriter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, memo := t.TempDir(), filepath.Join(t.TempDir(), "memo")
+		run(t, time.Minute, newCluster("other", 0).server(dir, 1))
+		c := newCluster("a", 0)
+		for range 3 { // restarts
+			a := c.server(dir, 1)
+			a.config.Memo = memo
+			a.open = func(string) (*os.File, error) { return nil, os.ErrPermission }
+			run(t, 10*time.Minute, a)
+		}
+		expect(t, dir, 2)
+	})
+}
+
 func TestServersThatShareADirectoryMakeOneBackupInEachInterval(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir, c := t.TempDir(), newCluster("a", 0)

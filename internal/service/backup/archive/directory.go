@@ -87,13 +87,21 @@ func (a *Archive) newest(found []entry) *entry {
 			continue
 		}
 		header, err := a.header(found[i].name)
-		// Also count a backup that this server may not read, because another server of the cluster
-		// may run as a different user.
-		if errors.Is(err, fs.ErrPermission) || err == nil && a.ofThisCluster(header) {
+		// An unreadable backup may be another cluster's, or one of ours that another user has taken over.
+		if errors.Is(err, fs.ErrPermission) && a.wroteLast(found[i].name) || err == nil && a.ofThisCluster(header) {
 			return &found[i]
 		}
 	}
 	return nil
+}
+
+// wroteLast reports whether name is that of the last backup that this server wrote.
+func (a *Archive) wroteLast(name string) bool {
+	if a.written == "" {
+		remembered, _ := os.ReadFile(a.config.Memo) // without it, the next backup only comes early
+		a.written = string(remembered)
+	}
+	return name == a.written
 }
 
 // ofThisCluster reports whether the backup has this cluster's ID. Clusters below feature level 2
@@ -106,7 +114,7 @@ func (a *Archive) ofThisCluster(h backup.Header) bool {
 
 func (a *Archive) header(name string) (backup.Header, error) {
 	a.duty.Progress(0) // report progress, because reading thousands of headers is not a stall
-	f, err := os.Open(filepath.Join(a.config.Dir, name))
+	f, err := a.open(filepath.Join(a.config.Dir, name))
 	if err != nil {
 		return backup.Header{}, err
 	}
