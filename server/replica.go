@@ -66,6 +66,7 @@ type replica struct {
 	// Copies of the state that can be read without mu.
 	published struct {
 		accessVersion     atomic.Uint64
+		aclChanges        atomic.Uint64
 		zxid, level       atomic.Uint64
 		footprint         atomic.Int64
 		cluster           atomic.Pointer[wire.Cluster]
@@ -138,6 +139,7 @@ func (r *replica) update(f func()) {
 	p.level.Store(uint64(r.st.Level()))
 	p.footprint.Store(r.st.Tree().Footprint())
 	p.accessVersion.Store(r.st.AccessVersion())
+	p.aclChanges.Store(r.st.Tree().ACLChanges())
 	r.publishMode()
 	observer, _ := r.st.Observes(r.me)
 	p.observer.Store(observer)

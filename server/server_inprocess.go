@@ -48,6 +48,12 @@ func (s *Server) Published(paths []string) (published []bool) {
 	return published
 }
 
+// PublishingRules returns a value that changes whenever [Server.Published] may have changed for an
+// existing node. It does not wait for the state lock.
+func (s *Server) PublishingRules() [2]uint64 {
+	return [2]uint64{s.replica.published.accessVersion.Load(), s.replica.published.aclChanges.Load()}
+}
+
 // ConnectAdministrator opens an in-process connection with every permission, for a component that
 // must clean up after a client whose permissions were revoked.
 func (s *Server) ConnectAdministrator() (net.Conn, error) {

@@ -228,3 +228,7 @@ func (t *Tree) resolve(c *access.Caller, op *Op) (*acl, *Error) {
 	}
 	return t.acls.get(list), nil
 }
+
+// ACLChanges returns a number that grows whenever an existing node gets another ACL. It is local to
+// t, and not part of the replicated state.
+func (t *Tree) ACLChanges() uint64 { return t.aclChanges }

@@ -58,6 +58,9 @@ func (t *Tree) put(s step) {
 	}
 	t.followQueues(s)
 	t.aclBytes += t.acls.move(s.old, s.new)
+	if s.old != nil && s.new != nil && s.old.rare().acl != s.new.rare().acl {
+		t.aclChanges++
+	}
 	nodes, bytes := int64(0), int64(0)
 	if s.old != nil {
 		t.digest -= s.old.hash

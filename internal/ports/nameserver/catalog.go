@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
@@ -44,29 +43,24 @@ type catalog struct {
 	names    map[string][]string    // service names by label; nil if it must be rebuilt
 	services map[string]*registered // keyed by label; built on demand
 
-	published func([]recipes.ServiceInstance) []bool // see [Source]
+	source Source
+	root   string // of the namespace
 }
-
-// recheckAfter is how long the catalog relies on which instances are published. It must ask again,
-// because changing an ACL or a role fires no watch on the services.
-const recheckAfter = 500 * time.Millisecond
 
 // registered is everything that is registered under one label.
 type registered struct {
 	all       []recipes.ServiceInstance
-	published []bool // parallel to all
-	checked   time.Time
-	service   *service // the published instances; nil if there are none
+	published []bool    // parallel to all; nil until it is known
+	rules     [2]uint64 // the [Source.PublishingRules] under which published was read
+	service   *service  // the published instances; nil if there are none
 }
 
-func (r *registered) isCurrent() bool { return r != nil && time.Since(r.checked) < recheckAfter }
-
 // publish updates r.service, if published is known and has changed.
-func (r *registered) publish(published []bool, domain string) {
+func (r *registered) publish(published []bool, rules [2]uint64, domain string) {
 	if published == nil {
 		return
 	}
-	r.checked = time.Now()
+	r.rules = rules
 	if slices.Equal(published, r.published) {
 		return
 	}
@@ -120,13 +114,7 @@ func (c *catalog) mirror(ctx context.Context, cl *client.Client, source Source, 
 	defer cache.Close()
 	changes := cache.Changes()
 	defer changes.Close()
-	c.follow(cache, func(instances []recipes.ServiceInstance) []bool {
-		paths := make([]string, len(instances))
-		for i := range instances {
-			paths[i] = path.Join(root, layout.ServicesRoot, instances[i].Name, instances[i].ID)
-		}
-		return source.Published(paths)
-	})
+	c.follow(cache, source, root)
 	for change := range client.Until(ctx, changes.C()) {
 		c.apply(&change)
 	}
@@ -134,10 +122,10 @@ func (c *catalog) mirror(ctx context.Context, cl *client.Client, source Source, 
 }
 
 // follow switches the catalog to a new cache and discards the derived records.
-func (c *catalog) follow(cache *recipes.Cache, published func([]recipes.ServiceInstance) []bool) {
+func (c *catalog) follow(cache *recipes.Cache, source Source, root string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.cache, c.published, c.names, c.services = cache, published, nil, map[string]*registered{}
+	c.cache, c.source, c.root, c.names, c.services = cache, source, root, nil, map[string]*registered{}
 }
 
 // apply invalidates the records affected by change. The cache's view already includes the change.
@@ -169,27 +157,42 @@ func (c *catalog) find(label string) (_ *service, known bool) {
 	if found, cached := c.lookUp(label); cached {
 		return found, true
 	}
+	r, source, paths := c.register(label)
+	if r == nil {
+		return nil, true
+	}
+	// Published waits for a write in progress, so it must not hold up the queries for other services.
+	rules := source.PublishingRules()
+	published := source.Published(paths)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r.publish(published, rules, c.domain)
+	return r.service, r.published != nil
+}
+
+// register returns what is registered under label, or nil, and the paths of its instances in source.
+func (c *catalog) register(label string) (_ *registered, source Source, paths []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r := c.services[label]
 	if r == nil {
 		r = &registered{all: c.instances(label)}
 		if len(r.all) == 0 {
-			return nil, true
+			return nil, nil, nil
 		}
 		c.services[label] = r
 	}
-	if !r.isCurrent() {
-		r.publish(c.published(r.all), c.domain)
+	for i := range r.all {
+		paths = append(paths, path.Join(c.root, layout.ServicesRoot, r.all[i].Name, r.all[i].ID))
 	}
-	return r.service, r.published != nil
+	return r, c.source, paths
 }
 
 // lookUp is like find, but reports cached = false instead of building anything.
 func (c *catalog) lookUp(label string) (_ *service, cached bool) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if r := c.services[label]; r.isCurrent() {
+	if r := c.services[label]; r != nil && r.published != nil && r.rules == c.source.PublishingRules() {
 		return r.service, true
 	}
 	return nil, c.names != nil && c.names[label] == nil

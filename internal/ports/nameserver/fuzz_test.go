@@ -70,5 +70,10 @@ func FuzzRecord(f *testing.F) {
 func (c *catalog) preload(label string, all []recipes.ServiceInstance) {
 	c.services = map[string]*registered{label: {all: all}}
 	c.names = map[string][]string{label: {label}}
-	c.published = func(all []recipes.ServiceInstance) []bool { return slices.Repeat([]bool{true}, len(all)) }
+	c.source = openSource{}
 }
+
+type openSource struct{ Source }
+
+func (openSource) Published(paths []string) []bool { return slices.Repeat([]bool{true}, len(paths)) }
+func (openSource) PublishingRules() [2]uint64      { return [2]uint64{} }

@@ -119,6 +119,9 @@ type Source interface {
 	// Published reports for each path whether the instance there may be revealed. It returns nil if
 	// that is unknown at the moment.
 	Published(paths []string) []bool
+	// PublishingRules returns a value that changes whenever an ACL, a role or a namespace does, which
+	// fires no watch on the services. It never waits for a write.
+	PublishingRules() [2]uint64
 }
 
 // Follow starts watching the registered services in the background. Call it once, and not after Close.

@@ -3,6 +3,7 @@ package nameserver_test
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -225,6 +226,41 @@ func TestServicesAreNotAbsentWhileASnapshotLoads(t *testing.T) {
 	}
 	source.loading.Store(false)
 	s.await(t, "web.service.coxswain A", "10.0.0.2")
+}
+
+// busySource behaves like a server whose state lock a large write holds while busy is locked.
+type busySource struct {
+	nameserver.Source
+	busy    sync.RWMutex
+	waiting chan struct{}
+}
+
+func (s *busySource) Published(paths []string) []bool {
+	if !s.busy.TryRLock() {
+		s.waiting <- struct{}{}
+		s.busy.RLock()
+	}
+	defer s.busy.RUnlock()
+	return s.Source.Published(paths)
+}
+
+func TestKnownServicesDoNotWaitForALargeWrite(t *testing.T) {
+	cluster := servertest.Start(t, 1)
+	s := &site{Cluster: cluster, client: cluster.Client(t), dns: listen(t)}
+	source := &busySource{Source: cluster.Server(0), waiting: make(chan struct{}, 10)}
+	s.put(t, "asked", "a", instance(1))
+	s.put(t, "web", "a", instance(2))
+	s.dns.Follow(source)
+	s.await(t, "asked.service.coxswain A", "10.0.0.1")
+	source.busy.Lock()
+	var first sync.WaitGroup
+	first.Go(func() { s.await(t, "web.service.coxswain A", "10.0.0.2") })
+	<-source.waiting
+	if got := s.ask(t, "asked.service.coxswain A"); got != "10.0.0.1" {
+		t.Errorf("got %s", got)
+	}
+	source.busy.Unlock()
+	first.Wait()
 }
 
 func TestMovedServicesAreNotAbsent(t *testing.T) {
