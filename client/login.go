@@ -6,7 +6,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"os"
 	"strings"
 	"unique"
 
@@ -15,6 +14,7 @@ import (
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
 	"github.com/coxswain-io/coxswain/internal/base/tokentext"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -39,7 +39,7 @@ func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // ReadSecret reads a secret from the first line of a file. It removes the spaces around a token.
 func ReadSecret(file string) (Secret, error) {
-	text, err := os.ReadFile(file) //nolint:gosec // the user names the file
+	text, err := wholefile.Read(file)
 	if err != nil {
 		return Secret{}, err
 	}

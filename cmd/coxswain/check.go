@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"net"
-	"os"
 	"slices"
 	"text/tabwriter"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/preflight"
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 	"github.com/coxswain-io/coxswain/internal/consensus"
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
 	"github.com/coxswain-io/coxswain/internal/ports/admin"
@@ -190,7 +190,7 @@ func filesOf(config server.Config) (findings []preflight.Finding) {
 // superUserFinding describes a super user file that the server accepts.
 func superUserFinding(name string) preflight.Finding {
 	const setting = "super-user-file"
-	content, err := os.ReadFile(name)
+	content, err := wholefile.Read(name)
 	if err != nil {
 		return preflight.New(setting, preflight.Problem, "%v", err)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 )
 
 // readConfigFile merges the named file, if any. Unknown keys are errors, to catch typos.
@@ -21,7 +21,7 @@ func (o *options) readConfigFile(name string) error {
 	if name == "" {
 		return nil
 	}
-	file, err := os.ReadFile(name)
+	file, err := wholefile.Read(name)
 	if err == nil {
 		err = o.mergeConfig(file)
 	}

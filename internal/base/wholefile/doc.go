@@ -1,3 +1,3 @@
-// Package wholefile writes files atomically: a file appears under its name only once it is complete
-// and synced to disk.
+// Package wholefile reads and writes files in one piece. A written file appears under its name only
+// once it is complete and synced to disk.
 package wholefile

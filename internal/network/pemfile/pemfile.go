@@ -6,10 +6,10 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 )
 
 // Certificates reads a bundle of at least one certificate.
@@ -76,7 +76,7 @@ func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
 }
 
 func read(name string) ([]*pem.Block, error) {
-	data, err := os.ReadFile(name)
+	data, err := wholefile.Read(name)
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 )
 
 // Login holds the credentials that cox connects with.
@@ -47,7 +48,7 @@ func NewLogin(prefix, user, passwordFile, tokenFile string) (Login, error) {
 	// Read the file again to look for a likely mistake in the password. Do so only for a regular
 	// file, because a pipe can be read only once.
 	if info, err := os.Stat(passwordFile); err == nil && info.Mode().IsRegular() {
-		content, _ := os.ReadFile(passwordFile) // errors are ignored: this is only for a hint
+		content, _ := wholefile.Read(passwordFile) // errors are ignored: this is only for a hint
 		l.Doubt = usertext.PasswordDoubt(content)
 	}
 	if user != "" || tokenFile != "" {

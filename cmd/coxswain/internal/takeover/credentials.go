@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/zoocfg"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 	"github.com/coxswain-io/coxswain/internal/network/keystore"
 )
 
@@ -82,7 +82,7 @@ var keytabOption = regexp.MustCompile(`\bkeyTab\s*=\s*["']?(?i:file:)?([^"';\s][
 // the paths changed to the copies. It skips keytabs that do not exist, since comments or other
 // programs' sections may name them.
 func copyKeytabs(file, base, dir string) (rewritten []byte, _ error) {
-	data, err := os.ReadFile(file)
+	data, err := wholefile.Read(file)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func copyKeytabs(file, base, dir string) (rewritten []byte, _ error) {
 	}
 	done := 0
 	for i, match := range keytabOption.FindAllStringSubmatchIndex(text, -1) {
-		keytab, err := os.ReadFile(zoocfg.Resolve(base, text[match[2]:match[3]]))
+		keytab, err := wholefile.Read(zoocfg.Resolve(base, text[match[2]:match[3]]))
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {

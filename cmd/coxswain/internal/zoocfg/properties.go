@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/magiconair/properties"
 
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 )
 
 const (
@@ -52,7 +52,7 @@ func environmentOptions(getenv func(string) string) map[string]string {
 
 // readText reads a UTF-8 or UTF-16 text file. It treats anything else as ISO 8859-1, as Java does.
 func readText(file string) (string, error) {
-	data, err := os.ReadFile(file)
+	data, err := wholefile.Read(file)
 	if err != nil {
 		return "", err
 	}

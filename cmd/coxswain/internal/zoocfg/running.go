@@ -8,12 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/coxswain-io/coxswain/cmd/coxswain/internal/jvm"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 )
 
 // Running is the configuration of a running ZooKeeper, including its JVM's actual options.
@@ -116,7 +116,7 @@ func acceptsTLS12(addr string) (accepted bool, _ error) {
 // checkProcess adds to r.Doubts if the process may not be running with the current content of file,
 // or of the other files that it read at startup.
 func (r *Running) checkProcess(p *jvm.Process, file string, values map[string]string) {
-	ours, err1 := os.ReadFile(file)
+	ours, err1 := wholefile.Read(file)
 	theirs, err2 := p.ReadFile(p.Args[0])
 	if err := errors.Join(err1, err2); err != nil || !bytes.Equal(ours, theirs) {
 		r.Doubts = append(r.Doubts, fmt.Sprintf("ZooKeeper was started with %q, which is unreadable or differs from %s", p.Args[0], file))

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper/sasl/kerberos"
 )
 
@@ -76,7 +77,7 @@ func (s Section) Compare(other Section) error {
 }
 
 func (s Section) load() (*secrets, error) {
-	data, err := os.ReadFile(s.File)
+	data, err := wholefile.Read(s.File)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
 		err = fmt.Errorf("%w: %w", ErrNoLogins, err)
 	}

@@ -3,12 +3,13 @@ package kerberos
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/messages"
+
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 )
 
 // Keytab holds the keys of a service.
@@ -16,7 +17,7 @@ type Keytab struct{ keys keytab.Keytab }
 
 // LoadKeytab reads the keys of principal, whose realm may be omitted. "*" selects all keys.
 func LoadKeytab(file, principal string) (*Keytab, error) {
-	data, err := os.ReadFile(file)
+	data, err := wholefile.Read(file)
 	if err != nil {
 		return nil, err
 	}
