@@ -503,6 +503,7 @@ class Client:
     instances = _simple(aio.Client.instances)
     get_config = _simple(aio.Client.get_config)
     set_config = _simple(aio.Client.set_config)
+    config_schema = _simple(aio.Client.config_schema)
     config_history = _simple(aio.Client.config_history)
     rollback_config = _simple(aio.Client.rollback_config)
     watch = _iterating(aio.Client.watch)

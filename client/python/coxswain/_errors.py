@@ -38,6 +38,10 @@ class Conflict(Error):
     """A version, czxid or mzxid guard failed."""
 
 
+class Invalid(Error):
+    """A configuration's value is not JSON or violates its schema, or the schema itself is invalid."""
+
+
 class AuthFailed(Error):
     """The credentials, or the server's certificate, were rejected."""
 
@@ -84,6 +88,8 @@ _BY_CODE: dict[str, type[Error]] = {
     "NotEmpty": NotEmpty,
     "BadVersion": Conflict,
     "Mismatch": Conflict,
+    "Invalid": Invalid,
+    "NotJSON": Invalid,
     "SessionExpired": SessionExpired,
     "HoldLost": HoldLost,
 }

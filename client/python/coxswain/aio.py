@@ -501,13 +501,27 @@ class Client:
         )
 
     async def set_config(
-        self, name: str, value: Any, *, if_zxid: int | None = None, comment: str = ""
+        self,
+        name: str,
+        value: Any,
+        *,
+        if_zxid: int | None = None,
+        comment: str = "",
+        schema: Mapping[str, Any] | None = None,
     ) -> Config:
-        """Store a JSON value as a new version. With if_zxid, raise Conflict unless that one is current."""
-        body = json.dumps(value, allow_nan=False).encode()
-        headers = if_match(if_zxid)
-        request = Request("PUT", recipe_resource("config", name), {"comment": comment or None}, body, headers)
+        """Store a JSON value as a new version. With if_zxid, raise Conflict unless that one is current.
+
+        Raise Invalid if value violates the JSON Schema. Passing schema replaces that, and {} removes it.
+        """
+        document = value if schema is None else {"schema": {**schema}, "value": value}
+        body = json.dumps(document, allow_nan=False).encode()
+        query = {"comment": comment or None, "schema": schema is not None}
+        request = Request("PUT", recipe_resource("config", name), query, body, if_match(if_zxid))
         return config_of((await write(self._transport, request)).body, value)
+
+    async def config_schema(self, name: str) -> dict[str, Any]:
+        """Read a configuration's JSON Schema, which is {} if it has none."""
+        return dict(await self._read(recipe_resource("config", name), schema=True))
 
     async def config_history(self, name: str) -> list[ConfigVersion]:
         """List the retained versions, newest first."""

@@ -47,3 +47,24 @@ def test_history_and_rollback(client: Client) -> None:
         (1, {"rate": 1}, first.zxid, "first", None),
     ]
     assert began <= valid[0].time <= datetime.now(UTC)
+
+
+def test_schema_rejects_values(client: Client) -> None:
+    schema = {"properties": {"rate": {"type": "integer"}}}
+    client.set_config("checked", {"rate": "few"})
+    assert client.config_schema("checked") == {}
+    valid = client.set_config("checked", {"rate": 1}, schema=schema)
+    assert (client.config_schema("checked"), client.get_config("checked")) == (schema, valid)
+    with pytest.raises(coxswain.Invalid, match="rate.*type"):
+        client.set_config("checked", {"rate": "many"})
+    with pytest.raises(coxswain.Invalid):
+        client.rollback_config("checked", 1)
+    with pytest.raises(coxswain.Invalid, match="integr"):
+        client.set_config("checked", 1, schema={"type": "integr"})
+    client.put("/config/checked", '{"rate":"many"}')
+    with pytest.raises(coxswain.Invalid):
+        client.get_config("checked")
+    with client.watch_config("checked") as values:
+        assert next(values) == valid
+    client.set_config("checked", {"rate": "any"}, schema={})
+    assert client.config_schema("checked") == {}

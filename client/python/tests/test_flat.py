@@ -180,6 +180,7 @@ CALLS: dict[str, Callable[[Scene, str], object]] = {
     "watch_instances": lambda s, name: first(s.c.watch_instances(name)),
     "get_config": lambda s, name: s.c.get_config(s.config(name)),
     "set_config": lambda s, name: s.c.set_config(name, 1),
+    "config_schema": lambda s, name: s.c.config_schema(s.config(name)),
     "config_history": lambda s, name: s.c.config_history(name),
     "rollback_config": lambda s, name: s.c.rollback_config(name, s.rival.set_config(name, 1).version),
     "watch_config": lambda s, name: first(s.c.watch_config(s.config(name))),

@@ -9,7 +9,7 @@ import { Hold, acquire, describeLoss, transact } from "./hold.js";
 import { Item } from "./item.js";
 import { RateLimiter } from "./limiter.js";
 import * as op from "./op.js";
-import type { CallOptions, CampaignOptions, LockOptions, SemaphoreOptions, ServiceFilter, WaitOptions } from "./options.js";
+import type { CallOptions, CampaignOptions, ConfigOptions, LockOptions, SemaphoreOptions, ServiceFilter, WaitOptions } from "./options.js";
 import type { WorkerOptions } from "./policy.js";
 import { hasCode } from "./problem.js";
 import { type FailedJob, type Schedule, type ScheduleOptions, failedJobs, queueResource, scheduleOf, scheduleResource } from "./queues.js";
@@ -367,11 +367,21 @@ export class Client {
     return { value: body, version: Number(headers["coxswain-version"]), zxid: BigInt(headers.etag!.slice(1, -1)) };
   }
 
-  /** Stores a JSON value as a new version. With `ifZxid` it rejects with a ConflictError unless that one is current. */
-  async setConfig<T>(name: string, value: T, options: CallOptions & { ifZxid?: bigint; comment?: string } = {}): Promise<Config<T>> {
-    const { ifZxid, comment, signal } = checkOptions(options, "ifZxid comment signal");
-    const request = { method: "PUT", path: recipeResource("config", name), query: { comment }, body: configText(value), headers: ifMatch(ifZxid), signal };
+  /**
+   * Stores a JSON value as a new version. With `ifZxid` it rejects with a ConflictError unless that one is current.
+   * It rejects with an InvalidError if value violates the JSON Schema. Passing `schema` replaces that, and `{}` removes it.
+   */
+  async setConfig<T>(name: string, value: T, options: ConfigOptions & { schema?: object } = {}): Promise<Config<T>> {
+    const { ifZxid, comment, schema, signal } = checkOptions(options, "ifZxid comment schema signal");
+    const query = { comment, schema: schema !== undefined };
+    const body = configText(query.schema ? { schema, value } : value);
+    const request = { method: "PUT", path: recipeResource("config", name), query, body, headers: ifMatch(ifZxid), signal };
     return configOf((await this.#transport.write(request)).body, value);
+  }
+
+  /** Reads a configuration's JSON Schema, which is `{}` if it has none. */
+  async configSchema(name: string, { signal }: CallOptions = {}): Promise<Record<string, unknown>> {
+    return this.#read(recipeResource("config", name), { query: { schema: true }, signal });
   }
 
   /** Lists the retained versions, newest first. */
@@ -380,7 +390,7 @@ export class Client {
   }
 
   /** Like {@link setConfig}, with the value of an earlier version. Rejects with a NoNodeError unless that is retained. */
-  async rollbackConfig<T = unknown>(name: string, version: number, options: CallOptions & { ifZxid?: bigint; comment?: string } = {}): Promise<Config<T>> {
+  async rollbackConfig<T = unknown>(name: string, version: number, options: ConfigOptions = {}): Promise<Config<T>> {
     const { ifZxid, comment, signal } = checkOptions(options, "ifZxid comment signal");
     const request = { method: "POST", path: recipeResource("config", name), query: { rollback: version, comment }, headers: ifMatch(ifZxid), signal };
     const value = await this.#read(request.path, { query: { version }, signal });

@@ -21,6 +21,8 @@ export class NodeExistsError extends CoxswainError {}
 export class NotEmptyError extends CoxswainError {}
 /** A version, czxid or mzxid guard failed. */
 export class ConflictError extends CoxswainError {}
+/** A configuration's value is not JSON or violates its schema, or the schema itself is invalid. */
+export class InvalidError extends CoxswainError {}
 /** The credentials, or the server's certificate, were rejected. */
 export class AuthFailedError extends CoxswainError {}
 /** The user lacks a permission. */

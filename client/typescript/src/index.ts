@@ -7,7 +7,7 @@ export { Item } from "./item.js";
 export type { RateLimiter } from "./limiter.js";
 export * as op from "./op.js";
 export type { Op } from "./op.js";
-export type { CallOptions, CampaignOptions, Library, LockOptions, SemaphoreOptions, ServiceFilter, WaitOptions } from "./options.js";
+export type { CallOptions, CampaignOptions, ConfigOptions, Library, LockOptions, SemaphoreOptions, ServiceFilter, WaitOptions } from "./options.js";
 export type { WorkerOptions } from "./policy.js";
 export type { FailedJob, JobError, Schedule, ScheduleOptions } from "./queues.js";
 export { Registration } from "./registration.js";

@@ -38,3 +38,10 @@ export interface ServiceFilter extends CallOptions {
   passing?: boolean;
   tag?: string;
 }
+
+export interface ConfigOptions extends CallOptions {
+  /** Require that this is the current version's zxid. */
+  ifZxid?: bigint;
+  /** Stored in the history. */
+  comment?: string;
+}

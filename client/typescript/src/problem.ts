@@ -17,6 +17,8 @@ const kinds: Record<string, typeof errors.CoxswainError> = {
   NotEmpty: errors.NotEmptyError,
   BadVersion: errors.ConflictError,
   Mismatch: errors.ConflictError,
+  Invalid: errors.InvalidError,
+  NotJSON: errors.InvalidError,
   SessionExpired: errors.SessionExpiredError,
   HoldLost: errors.HoldLostError,
   400: errors.BadRequestError,

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Client, ConflictError, NoNodeError, WaitTimeoutError } from "coxswain";
+import { Client, ConflictError, InvalidError, NoNodeError, WaitTimeoutError } from "coxswain";
 import { startCluster } from "./cluster.js";
 
 const [server] = [...(await startCluster(1)).keys()] as [string];
@@ -48,4 +48,22 @@ test("history and rollback", async () => {
     [1, { rate: 1 }, first.zxid, "first", undefined],
   ]);
   assert.ok(began <= valid[0]!.time.getTime() && valid[0]!.time.getTime() <= Date.now());
+});
+
+test("a schema rejects values", async () => {
+  await using client = connect();
+  const schema = { properties: { rate: { type: "integer" } } };
+  await client.setConfig("checked", { rate: "few" });
+  assert.deepEqual(await client.configSchema("checked"), {});
+  const valid = await client.setConfig("checked", { rate: 1 }, { schema });
+  assert.deepEqual([await client.configSchema("checked"), await client.getConfig("checked")], [schema, valid]);
+  await assert.rejects(client.setConfig("checked", { rate: "many" }), /^InvalidError.*rate.*type/);
+  await assert.rejects(client.rollbackConfig("checked", 1), InvalidError);
+  await assert.rejects(client.setConfig("checked", 1, { schema: { type: "integr" } }), /^InvalidError.*integr/);
+  await client.put("/config/checked", '{"rate":"many"}');
+  await assert.rejects(client.getConfig("checked"), InvalidError);
+  await using values = client.watchConfig("checked");
+  assert.deepEqual(await next(values), valid);
+  await client.setConfig("checked", { rate: "any" }, { schema: {} });
+  assert.deepEqual(await client.configSchema("checked"), {});
 });

@@ -127,6 +127,7 @@ const calls: Record<string, Call> = {
   watchInstances: (name, o) => first(client.watchInstances(name, o)),
   getConfig: async (name, o) => client.getConfig(await config(name), o),
   setConfig: (name, o) => client.setConfig(name, 1, o),
+  configSchema: async (name, o) => client.configSchema(await config(name), o),
   configHistory: (name, o) => client.configHistory(name, o),
   rollbackConfig: async (name, o) => client.rollbackConfig(name, (await rival.setConfig(name, 1)).version, o),
   watchConfig: async (name, o) => first(client.watchConfig(await config(name), o)),
