@@ -17,6 +17,10 @@ from ._values import Claim
 from ._writes import enter_block, leave_block
 
 
+async def no_claims() -> list[Claim]:
+    raise TypeError("a queue has no contenders; use queue_length")
+
+
 class Lock[H: Hold](AsyncDecorator):
     """A lock, semaphore, election or queue, for async with or for acquire and release.
 

@@ -5,7 +5,7 @@ import base64
 import json
 import os
 import warnings
-from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import Any, Literal, Self, Unpack, overload
 
 from . import _queues, _watches, op
@@ -18,8 +18,9 @@ from ._holds import Hold
 from ._items import Item
 from ._leading import Candidate, Stop, judge_term
 from ._limiter import RateLimiter
-from ._locks import Lock
-from ._policy import WorkerOptions
+from ._locks import Lock, no_claims
+from ._partitions import Member, Partition
+from ._policy import STOP_TIMEOUT, WorkerOptions
 from ._queues import Enqueued, FailedJob, Schedule, queue_resource, schedule_of, schedule_resource
 from ._registration import Registering, Registration, tag_list
 from ._session import Sessions
@@ -50,16 +51,12 @@ from ._watches import Watch
 from ._worker import Worker
 from ._writes import transact, write
 
-__all__ = ["Cache", "Client", "Hold", "Item", "Lock", "RateLimiter", "Registration", "Watch"]
+__all__ = ["Cache", "Client", "Hold", "Item", "Lock", "Partition", "RateLimiter", "Registration", "Watch"]
 
 Library = Literal["kazoo", "curator", "curator-rw", "curator-latch"]
 
 # What a forked child has inherited. Finalizing it would disturb the parent, which shares its sockets.
 _inherited: list[object] = []
-
-
-async def _no_claims() -> list[Claim]:
-    raise TypeError("a queue has no contenders; use queue_length")
 
 
 def _check_stop(stop: object) -> None:
@@ -229,7 +226,7 @@ class Client:
         """
         return await Cache(self._transport, skip_unreadable)._start(path)
 
-    # Locks and elections
+    # Locks, elections and partitions
 
     def lock(
         self,
@@ -328,6 +325,30 @@ class Client:
         """Yield the current leader, and each new one. None means that nobody leads."""
         url = recipe_resource("elections", name)
         return self._watch(lambda transport: _watches.follow(transport, url, leader_of, {}, recovers=False))
+
+    async def own_partitions(
+        self,
+        name: str,
+        member: str,
+        partitions: Iterable[str],
+        work: Callable[[Partition], Awaitable[object]],
+        *,
+        stop: asyncio.Event | None = None,
+        stop_timeout: float = STOP_TIMEOUT,
+    ) -> None:
+        """Share partitions evenly with the other members, and run work in a task for each one owned.
+
+        Every member needs a unique name and the same partitions. work should return once its partition is
+        revoked, and is cancelled stop_timeout later, or at once if the hold is lost. The next owner starts
+        after it has ended. If work raises, that is logged, and it runs again after a second.
+
+        Setting stop revokes all partitions, and the call returns once their work has ended.
+        """
+        _check_stop(stop)
+        check_handler(work)
+        await Member(self._sessions, name, member, partitions, work, stop_timeout).run(
+            stop or asyncio.Event()
+        )
 
     # Queues
 
@@ -428,7 +449,7 @@ class Client:
     def take(self, queue: str, *, timeout: float | None = None) -> Lock[Item]:
         """Like lock, for a queue's next item. It returns to the queue unless the block calls ack."""
         url = queue_resource(queue)
-        return Lock(self._contenders(url, {}, takes_item=True), Item, timeout, _no_claims)
+        return Lock(self._contenders(url, {}, takes_item=True), Item, timeout, no_claims)
 
     async def consume(
         self,

@@ -108,6 +108,13 @@ class Scene:
 
         await done(self.c.consume(self.queue(name), handle, stop=stop, timeout=timeout))
 
+    async def own_partitions(self, name: str) -> None:
+        async def work(_: object) -> None:
+            stop.set()
+
+        stop = asyncio.Event()
+        await self.c.own_partitions(name, "a", ["p"], work, stop=stop)
+
     async def by_hand(self, _: str) -> None:
         await done(self.free.acquire())
         await done(self.free.release())
@@ -155,6 +162,7 @@ CALLS: dict[str, Callable[[Scene, str], object]] = {
     "lead": lambda s, name: s.c.lead(name, lambda hold: hold.sleep(0)),
     "leader": lambda s, name: s.c.leader(name),
     "watch_leader": lambda s, name: first(s.c.watch_leader(name)),
+    "own_partitions": Scene.own_partitions,
     "enqueue": lambda s, name: s.c.enqueue(name, ""),
     "try_enqueue": lambda s, name: s.c.try_enqueue(name, "", key="k"),
     "cancel": lambda s, name: s.c.cancel(name, s.rival.enqueue(name, "")),
@@ -238,8 +246,15 @@ def test_table_covers_every_method() -> None:
 
 
 @pytest.mark.usefixtures("traced")
-@pytest.mark.parametrize("kind", [aio.Client, coxswain.Client], ids=["asyncio", "blocking"])
-@pytest.mark.parametrize("title", CALLS)
+@pytest.mark.parametrize(
+    ("title", "kind"),
+    [
+        pytest.param(title, kind, id=f"{title}-{id}")
+        for title in CALLS
+        for id, kind in (("asyncio", aio.Client), ("blocking", coxswain.Client))
+        if (title, id) != ("own_partitions", "blocking")  # which would need a thread per partition
+    ],
+)
 def test_call_is_flat(address: str, rival: coxswain.Client, kind: Any, title: str) -> None:
     async def run() -> None:
         async with AsyncExitStack() as stack:

@@ -37,6 +37,14 @@ class Call:
     writes: bool = False
 
 
+async def own_partition(client: aio.Client, root: str) -> None:
+    async def work(_: aio.Partition) -> None:
+        stop.set()
+
+    stop = asyncio.Event()
+    await client.own_partitions(root + "/line", "a", ["p"], work, stop=stop)
+
+
 CALLS = {
     "get": Call(lambda c, root: c.get(root)),
     "exists": Call(lambda c, root: c.exists(root + "/absent")),
@@ -61,6 +69,7 @@ CALLS = {
     "semaphore": Call(lambda c, root: c.semaphore(root + "/line", 1), "hold", True),
     "campaign": Call(lambda c, root: c.campaign(root + "/line"), "hold", True),
     "take": Call(lambda c, root: c.take(root + "/queue"), "hold", True),
+    "own_partitions": Call(own_partition, "member"),
     "register": Call(lambda c, root: c.register(root[1:], "a:80"), "registration"),
     "watch": Call(lambda c, root: c.watch(root, recursive=True), "watch"),
     "watch_leader": Call(lambda c, root: c.watch_leader(root + "/line"), "watch"),
@@ -231,6 +240,7 @@ async def test_interruption(server: str, fault: str, blocking: bool) -> None:
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(3 * len(CALLS)))
     chosen = CALLS if os.environ.get("EVERY_CALL") else SAMPLE
     names = [name for name in chosen if CALLS[name].kind == "hold" or "break" not in fault]
+    names = [name for name in names if not (blocking and CALLS[name].kind == "member")]
     async with aio.Client(server) as observer, asyncio.TaskGroup() as trials:
         for name in names:
             trials.create_task(interrupt(name))

@@ -10,6 +10,7 @@ import { Item } from "./item.js";
 import { RateLimiter } from "./limiter.js";
 import * as op from "./op.js";
 import type { CallOptions, CampaignOptions, ConfigOptions, LockOptions, SemaphoreOptions, ServiceFilter, WaitOptions } from "./options.js";
+import { Member, type Partition, type PartitionOptions } from "./partitions.js";
 import type { WorkerOptions } from "./policy.js";
 import { hasCode } from "./problem.js";
 import { type FailedJob, type Schedule, type ScheduleOptions, failedJobs, queueResource, scheduleOf, scheduleResource } from "./queues.js";
@@ -251,6 +252,18 @@ export class Client {
   /** Yields the current leader, and each new one. Undefined means that nobody leads. */
   watchLeader(name: string, options: CallOptions = {}): Watch<Leader | undefined> {
     return new Watch((signal) => follow(this.#transport, recipeResource("elections", name), leaderOf, { signal }), options.signal);
+  }
+
+  /**
+   * Shares partitions evenly with the other members, and calls work for each one owned. Every member needs
+   * a unique name and the same partitions. The call resolves only after `stop`.
+   *
+   * work should return once its partition is revoked. The next owner starts after that, or after the hold
+   * is lost. If work throws, that is logged, and it runs again after a second.
+   */
+  async ownPartitions(name: string, member: string, partitions: readonly string[], work: Work<Partition, unknown>, options: PartitionOptions = {}): Promise<void> {
+    if (!Array.isArray(partitions)) throw new TypeError("want the partitions in an array of strings");
+    await new Member(this.#sessions, name, { member, partitions: [...partitions] }, work, checkOptions(options, "stop stopTimeoutMs signal")).run();
   }
 
   /** Adds a job and returns its ID. If `key` makes it a duplicate, it returns the first job's ID instead. */

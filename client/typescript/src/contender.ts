@@ -4,7 +4,7 @@ import { AuthFailedError, HoldLostError, SessionExpiredError, UnavailableError, 
 import * as op from "./op.js";
 import { hasCode } from "./problem.js";
 import { type Grant, type Session, type Sessions, poll, releaseWait, validShare } from "./session.js";
-import { Scope, atMost, sleep } from "./signals.js";
+import { Scope, type Slots, atMost, sleep } from "./signals.js";
 import type { History, Query, Request } from "./transport.js";
 import type { Json } from "./values.js";
 
@@ -20,6 +20,8 @@ export interface Target {
   takesItem?: boolean;
   /** Where its item moves if it fails. */
   failedQueue?: string;
+  /** Limits how many contenders remove their nodes at a time. */
+  releases?: Slots;
 }
 
 /** One attempt to acquire something. Call release after acquire, however that ends. */
@@ -159,7 +161,8 @@ export class Contender {
     this.grant?.valid(); // notices a lapse
     this.grant?.end();
     if (!this.#session || this.#session.ended.aborted || !(this.state ?? this.#unsettled)) return;
-    this.#removal ??= this.#remove(this.#session);
+    const remove = this.#remove.bind(this, this.#session);
+    this.#removal ??= this.target.releases?.run(undefined, remove) ?? remove();
     await atMost(releaseWait, this.#removal);
   }
 

@@ -8,6 +8,8 @@ export type { RateLimiter } from "./limiter.js";
 export * as op from "./op.js";
 export type { Op } from "./op.js";
 export type { CallOptions, CampaignOptions, ConfigOptions, Library, LockOptions, SemaphoreOptions, ServiceFilter, WaitOptions } from "./options.js";
+export { Partition } from "./partitions.js";
+export type { PartitionOptions } from "./partitions.js";
 export type { WorkerOptions } from "./policy.js";
 export type { FailedJob, JobError, Schedule, ScheduleOptions } from "./queues.js";
 export { Registration } from "./registration.js";

@@ -30,7 +30,7 @@ export interface WorkerOptions {
 
 const names = ["concurrency", "maxAttempts", "failedQueue", "retryDelayMs", "maxRetryDelayMs", "stop", "stopTimeoutMs", "timeoutMs", "signal"];
 const defaultRetryDelay = 1000;
-const defaultStopTimeout = 25_000; // Kubernetes kills a process after 30 s
+export const defaultStopTimeout = 25_000; // Kubernetes kills a process after 30 s
 const delayMax = 2 ** 40 - 1; // the server's limit, about 34 years
 
 /** @internal */
@@ -73,7 +73,7 @@ function count(name: string, value: number | undefined): number | undefined {
   throw new RangeError(`${name} must be a positive integer, not ${typeof value === "number" ? value : typeof value}`);
 }
 
-function duration(name: string, value: number | undefined, least: number, most: number): number | undefined {
+export function duration(name: string, value: number | undefined, least: number, most: number): number | undefined {
   if (value === undefined || (typeof value === "number" && value >= least && value <= most)) return value;
   throw new RangeError(`${name} must be a number from ${least} to ${most}, not ${typeof value === "number" ? value : typeof value}`);
 }

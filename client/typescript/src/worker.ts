@@ -158,7 +158,7 @@ export class Worker {
 }
 
 /** Formats what a handler has thrown. It may quote a job's data, which must not forge a log line or control a terminal. */
-function describe(error: unknown): string {
+export function describe(error: unknown): string {
   const text = typeof error === "string" ? error : inspect(error);
   return text.replace(/\p{Cc}/gu, (c) => (c === "\n" ? "\n  " : `\\x${c.charCodeAt(0).toString(16).padStart(2, "0")}`));
 }

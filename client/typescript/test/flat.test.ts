@@ -104,6 +104,10 @@ const calls: Record<string, Call> = {
   lead: (name, o) => client.lead(name, nothing, o),
   leader: (name, o) => client.leader(name, o),
   watchLeader: (name, o) => first(client.watchLeader(name, o)),
+  ownPartitions: (name, o) => {
+    const stopping = new AbortController();
+    return client.ownPartitions(name, "a", ["p"], () => stopping.abort(), { ...o, stop: stopping.signal });
+  },
   enqueue: (name, o) => client.enqueue(name, "", o),
   tryEnqueue: (name, o) => client.tryEnqueue(name, "", { ...o, key: "k" }),
   cancel: async (name, o) => client.cancel(name, await rival.enqueue(name, ""), o),

@@ -32,6 +32,10 @@ const reads: Record<string, Start> = {
   watchLeader: (c, root, o) => c.watchLeader(`${root}/line`, o).next(),
   watchInstances: (c, root, o) => c.watchInstances(root.slice(1), o).next(),
   watchConfig: (c, root, o) => c.watchConfig(`${root}/config`, o).next(),
+  ownPartitions: (c, root, o) => {
+    const stopping = new AbortController();
+    return c.ownPartitions(`${root}/line`, "a", ["p"], () => stopping.abort(), { ...o, stop: stopping.signal });
+  },
   register: async (c, root, o) => {
     await using instance = await c.register(root.slice(1), "a:80", o);
     await instance.report(false);
