@@ -25,6 +25,7 @@ from ._errors import (
     Unavailable,
     WaitTimeout,
 )
+from ._jobs import JobStatus
 from ._limiter import Attempt
 from ._policy import WorkerOptions
 from ._queues import Enqueued, FailedJob, JobError, Schedule
@@ -52,6 +53,7 @@ __all__ = [
     "Invalid",
     "Item",
     "JobError",
+    "JobStatus",
     "Leader",
     "Lock",
     "NoAuth",

@@ -233,6 +233,8 @@ class Item(Hold, _Payload):
         return self._item.acknowledged
 
     ack = _blocking(aio.Item.ack)
+    finish = _blocking(aio.Item.finish)
+    progress = _blocking(aio.Item.progress)
     retry = _blocking(aio.Item.retry)
     postpone = _blocking(aio.Item.postpone)
     fail = _blocking(aio.Item.fail)
@@ -491,6 +493,8 @@ class Client:
     enqueue = _simple(aio.Client.enqueue)
     try_enqueue = _simple(aio.Client.try_enqueue)
     cancel = _simple(aio.Client.cancel)
+    job = _simple(aio.Client.job)
+    abort = _simple(aio.Client.abort)
     queue_length = _simple(aio.Client.queue_length)
     failed_jobs = _simple(aio.Client.failed_jobs)
     requeue = _simple(aio.Client.requeue)

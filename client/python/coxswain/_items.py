@@ -1,5 +1,7 @@
 """What an asyncio program gets while it holds a job."""
 
+import base64
+import math
 from collections.abc import Awaitable
 
 from ._contender import Contender
@@ -8,8 +10,8 @@ from ._queues import error_text, job_errors_of, time_of
 from ._session import Grant
 from ._state import log
 from ._transport import Response
-from ._values import Json, Result, _Payload, data_of, delay_text
-from ._writes import guarded, write
+from ._values import Data, Json, Result, _Payload, data_of, delay_text, outcome_of, to_bytes
+from ._writes import guarded, post_operations, write
 from .op import Op
 
 
@@ -42,6 +44,29 @@ class Item(Hold, _Payload):
         self._contender.forget(acknowledged=True)
         return results
 
+    async def finish(self, result: Data, *ops: Op, keep: float | None = None) -> tuple[Result, ...]:
+        """Like ack, but also store a result of up to 64 KiB, for keep seconds or ten minutes.
+
+        Client.job returns it. If the cluster has no space for it, it is dropped with a warning.
+        """
+
+        def send() -> Awaitable[Json]:
+            fields: Json = {"result": {"base64": base64.b64encode(to_bytes(result)).decode()}}
+            if keep is not None:
+                fields["keep"] = f"{math.ceil(keep * 1000)}ms"
+            sessions, path = self._contender.sessions, self._contender.path + "/ack"
+            return post_operations(sessions, path, {"then": ops}, self._grant, **fields)
+
+        response = await self._write_last(send)
+        self._contender.forget(acknowledged=True)
+        self._log_warnings(response)
+        return outcome_of(response).results
+
+    async def progress(self, data: Data) -> None:
+        """Store up to 64 KiB for Client.job until this attempt ends. A lack of space is only logged."""
+        request = guarded(self._grant, self._contender.path + "/progress", to_bytes(data))
+        self._log_warnings((await self._write(lambda: self._grant.session.transport.call(request))).body)
+
     async def retry(self, delay: float) -> None:
         """End the hold, and make the job available again after delay seconds. This uses an attempt."""
         self._tried_to_end = True  # even if delay is invalid
@@ -61,8 +86,15 @@ class Item(Hold, _Payload):
         result = await self._end_with(
             "/fail", {"to": self._contender.failed_queue}, error_text(error).encode()
         )
-        for warning in result.get("warnings", ()):
-            log.warning("job %s: %s", self.id, warning)
+        self._log_warnings(result)
+
+    def _log_warnings(self, response: Json) -> None:
+        transport = self._grant.session.transport
+        for warning in response.get("warnings", ()):
+            repeats = "feature level" in warning  # for every job
+            if not (repeats and transport.reported_level):
+                log.warning("job %s: %s", self.id, warning)
+            transport.reported_level |= repeats
 
     async def _end_with(self, route: str, query: Json, body: bytes | None = None) -> Json:
         def send() -> Awaitable[Response]:

@@ -141,6 +141,7 @@ class Transport:
         self.settings, self.states = settings, states
         self.closed = False
         self.last_failure = "no response"
+        self.reported_level = False  # a warning has said that the cluster's feature level is too low
         self.pacer = Pacer()
         self.cleanups: set[Cleanup] = set()  # of the blocking client
         self._pid = os.getpid()
@@ -246,7 +247,7 @@ class Transport:
             if response:
                 return response
             await enter_loop()
-        if request.method != "GET" or request.starts_watch:
+        if request.method != "GET" or request.starts_watch or request.wait:
             return (await self._open(request, stream=False))[0]
         async with Slot(self._concurrency.requests, request.small) as slot:
             return (await self._open(request, stream=False, slot=slot))[0]
@@ -314,7 +315,7 @@ class Transport:
                 f"gave up after {self._allowed(request):g} s behind other requests of this client"
             )
         failures = timeouts = 0
-        is_waiter = request.method == "POST" and request.wait > 0
+        is_waiter = request.wait > 0
         slots = None
         if request.starts_watch:
             slots = self._concurrency.streams if stream else self._concurrency.snapshots

@@ -160,7 +160,7 @@ class Worker:
             self._dispatcher.free(job)
         elif not item.valid:
             unrelated = error is not None and not (item._explains(error) or _is_cancellation(error))
-            message = "job %s was interrupted, and may be delivered again: %s"
+            message = "job %s was interrupted; unless it was aborted, it will be delivered again: %s"
             log.warning(message, job.id, grant.reason, exc_info=error if unrelated else None)
             self._dispatcher.release(job)
         elif self.aborted:

@@ -82,7 +82,14 @@ def body_of(op: Op) -> Json:
 async def transact(
     sessions: Sessions, path: str, branches: Mapping[str, Sequence[Op]], grant: Grant | None = None
 ) -> Outcome:
-    body = json.dumps({name: [body_of(op) for op in ops] for name, ops in branches.items()}).encode()
+    return outcome_of(await post_operations(sessions, path, branches, grant))
+
+
+async def post_operations(
+    sessions: Sessions, path: str, branches: Mapping[str, Sequence[Op]], grant: Grant | None, **fields: Json
+) -> Json:
+    """Like transact, with further fields in the request. It returns the whole response."""
+    body = json.dumps({name: [body_of(op) for op in ops] for name, ops in branches.items()} | fields).encode()
     request = guarded(grant, path, body) if grant else Request("POST", path, body=body)
     session = None
     if any(op.needs_session for ops in branches.values() for op in ops):
@@ -91,7 +98,7 @@ async def transact(
         request.headers |= session.header
     commits = 1 if grant and branches["then"] else 0
     try:
-        return outcome_of((await write(sessions.transport, request, grant, commits)).body)
+        return (await write(sessions.transport, request, grant, commits)).body
     except (SessionExpired, OutcomeUnknown) as e:
         if session and SessionExpired in (type(e), type(e.__cause__)):
             session.end("the session has expired")

@@ -16,6 +16,7 @@ from ._deletion import Deletion
 from ._errors import Error, NoNode
 from ._holds import Hold
 from ._items import Item
+from ._jobs import JobStatus, look_up
 from ._leading import Candidate, Stop, judge_term
 from ._limiter import RateLimiter
 from ._locks import Lock, no_claims
@@ -393,6 +394,19 @@ class Client:
             body["base64"] = base64.b64encode(to_bytes(if_data)).decode()
         url = queue_resource(queue) + "/cancel"
         await write(self._transport, Request("POST", url, body=json.dumps(body).encode()))
+
+    async def job(self, queue: str, item_id: str, *, wait: float = 0) -> JobStatus:
+        """Look up a job by its ID, or the ID's last component.
+
+        Wait up to wait seconds for the state failed, finished, cancelled or unknown, and then return the
+        job in whatever state. Only Item.finish makes it finished; after a plain ack it is unknown.
+        """
+        return await look_up(self._transport, queue, item_id, wait)
+
+    async def abort(self, queue: str, item_id: str) -> None:
+        """Like cancel, but also remove a running job, whose worker loses it. job then reports cancelled."""
+        body = json.dumps({"id": item_id}).encode()
+        await write(self._transport, Request("POST", queue_resource(queue) + "/abort", body=body))
 
     async def queue_length(self, queue: str) -> int:
         """Count a queue's items, including claimed and delayed ones, but not failed ones."""

@@ -24,6 +24,8 @@ TIMEOUT = 0.2
 OUTAGE = 0.5
 SAMPLE = ["put", "lock", "take", "register", "watch"]  # make test-clients-long sets EVERY_CALL
 
+jobs: dict[str, str] = {}  # the ID of the job in ROOT/aborted, by root
+
 
 def effect(root: str) -> op.Op:
     return op.create(root + "/effects/", sequential=True)
@@ -35,6 +37,8 @@ class Call:
     """Calls either client."""
     kind: str = "read"
     writes: bool = False
+    finishes: bool = False
+    """It reports progress and a result instead of acknowledging."""
 
 
 async def own_partition(client: aio.Client, root: str) -> None:
@@ -52,6 +56,8 @@ CALLS = {
     "tree": Call(lambda c, root: c.tree(root)),
     "leader": Call(lambda c, root: c.leader(root + "/line")),
     "queue_length": Call(lambda c, root: c.queue_length(root + "/queue")),
+    "job": Call(lambda c, root: c.job(root + "/aborted", jobs[root], wait=0.01)),
+    "config_schema": Call(lambda c, root: c.config_schema(root + "/config")),
     "instances": Call(lambda c, root: c.instances(root[1:])),
     "get_config": Call(lambda c, root: c.get_config(root + "/config")),
     "config_history": Call(lambda c, root: c.config_history(root + "/config")),
@@ -63,12 +69,14 @@ CALLS = {
     "enqueue": Call(lambda c, root: c.enqueue(root + "/effects/a", ""), writes=True),
     "try_enqueue": Call(lambda c, root: c.try_enqueue(root + "/effects/a", ""), writes=True),
     "rollback_config": Call(lambda c, root: c.rollback_config(root + "/config", 1), writes=True),
+    "abort": Call(lambda c, root: c.abort(root + "/aborted", jobs[root]), writes=True),
     "set_config": Call(lambda c, root: c.set_config(root + "/effects/a", 1), writes=True),
     "lock": Call(lambda c, root: c.lock(root + "/line"), "hold", True),
     "compatible": Call(lambda c, root: c.lock(root + "/line", compatible="kazoo"), "hold", True),
     "semaphore": Call(lambda c, root: c.semaphore(root + "/line", 1), "hold", True),
     "campaign": Call(lambda c, root: c.campaign(root + "/line"), "hold", True),
     "take": Call(lambda c, root: c.take(root + "/queue"), "hold", True),
+    "finish": Call(lambda c, root: c.take(root + "/queue"), "hold", True, finishes=True),
     "own_partitions": Call(own_partition, "member"),
     "register": Call(lambda c, root: c.register(root[1:], "a:80"), "registration"),
     "watch": Call(lambda c, root: c.watch(root, recursive=True), "watch"),
@@ -82,7 +90,11 @@ async def run_async(call: Call, client: aio.Client, root: str) -> None:
     started = call.start(client, root)
     if call.kind == "hold":
         async with started as hold:
-            await getattr(hold, "ack", hold.commit)(effect(root))
+            if call.finishes:
+                await hold.progress("")
+                await hold.finish("", effect(root))
+            else:
+                await getattr(hold, "ack", hold.commit)(effect(root))
     elif call.kind == "registration":
         async with started as registration:
             await registration.report(False)
@@ -94,7 +106,11 @@ def run_blocking(call: Call, client: Client, root: str) -> None:
     started = call.start(client, root)
     if call.kind == "hold":
         with started as hold:
-            getattr(hold, "ack", hold.commit)(effect(root))
+            if call.finishes:
+                hold.progress("")
+                hold.finish("", effect(root))
+            else:
+                getattr(hold, "ack", hold.commit)(effect(root))
     elif call.kind == "registration":
         with started as registration:
             registration.report(False)
@@ -118,6 +134,7 @@ class Trial:
     async def run(self, server: str) -> bool:
         """Report whether the call had that many messages."""
         root, observer = self.root, self.observer
+        jobs[root] = await observer.enqueue(root + "/aborted", "")
         await observer.transaction(
             op.create(root + "/effects", parents=True),
             op.create(root + "/victim"),
@@ -190,7 +207,8 @@ class Trial:
             return len(items)
         if "/effects/a" in nodes:
             return nodes["/effects/a"].stat.version + 1
-        changed = ("/victim" not in nodes) + nodes["/config"].stat.version
+        removed = {"/victim", jobs[self.root].removeprefix(self.root)} - nodes.keys()
+        changed = len(removed) + nodes["/config"].stat.version
         return nodes["/effects"].stat.num_children + changed
 
     async def check(self) -> None:

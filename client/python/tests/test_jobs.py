@@ -1,9 +1,11 @@
 """Failed jobs, keys, schedules, pausing and the rate limiter. The recipes' tests cover their rules."""
 
 import asyncio
+import math
 import socket
 import threading
 from datetime import UTC, datetime, timedelta
+from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -180,3 +182,54 @@ def test_try_enqueue_reports_a_duplicate(client: Client) -> None:
     first, second = (client.try_enqueue("tried", "", key="k") for _ in range(2))
     assert first and not second
     assert (first, second) == ((first.id, True), (first.id, False))
+
+
+def test_job_reports_progress_and_result(client: Client) -> None:
+    id = client.enqueue("exports", "")
+    assert client.job("exports", id, wait=0.01) == coxswain.JobStatus(id, "ready", 0, (), None, None, False)
+    with client.take("exports") as job:
+        job.progress("40%")
+        running = client.job("exports", id.rpartition("/")[2])
+        assert running == coxswain.JobStatus(id, "claimed", 1, (), b"40%", None, False)
+        assert [result.sum for result in job.finish(b"\xff", op.incr("/exported"), keep=60)] == [1]
+        assert job.acknowledged
+    assert client.job("exports", id) == coxswain.JobStatus(id, "finished", 1, (), None, b"\xff", False)
+
+
+def test_job_without_a_record_is_unknown(client: Client) -> None:
+    id = client.enqueue("plain", "")
+    with client.take("plain") as job:
+        job.ack()
+    assert client.job("plain", id, wait=math.inf).state == "unknown"
+    for bad in "", "..":
+        with pytest.raises(coxswain.BadRequest):
+            client.job("plain", bad)
+    with pytest.raises(ValueError, match="wait"):
+        client.job("plain", id, wait=math.nan)
+
+
+@pytest.mark.parametrize("result", [b"x" * (64 * 1024 + 1), {"not": "bytes"}], ids=["large", "dict"])
+def test_rejected_result_acknowledges_nothing(client: Client, result: Any) -> None:
+    def handle(job: coxswain.Item) -> None:
+        stop.set()
+        with pytest.raises((coxswain.BadRequest, TypeError)):
+            job.finish(result)
+
+    id, stop = client.enqueue("rejected", ""), threading.Event()
+    client.consume("rejected", handle, max_attempts=1, stop=stop)
+    assert client.job("rejected", id).state == "failed"
+
+
+@in_loop
+async def test_abort_ends_the_handler_and_every_wait(cluster: Cluster) -> None:
+    async with aio.Client(cluster.addresses) as client, asyncio.TaskGroup() as tasks:
+        id = await client.enqueue("aborted", "")
+        # They outnumber the requests that a client sends at a time, and must not hold up the others.
+        waits = [tasks.create_task(client.job("aborted", id, wait=math.inf)) for _ in range(200)]
+        with pytest.raises(coxswain.HoldLost):
+            async with client.take("aborted") as job:
+                await client.abort("aborted", id)
+                await job.sleep()
+        assert {(await wait).state for wait in waits} == {"cancelled"}
+        with pytest.raises(coxswain.NoNode):
+            await client.abort("aborted", id)

@@ -7,6 +7,7 @@ import { deleteAll } from "./deletion.js";
 import { ClosedError, NoNodeError, WaitTimeoutError } from "./errors.js";
 import { Hold, acquire, describeLoss, transact } from "./hold.js";
 import { Item } from "./item.js";
+import { type JobStatus, lookUp } from "./jobs.js";
 import { RateLimiter } from "./limiter.js";
 import * as op from "./op.js";
 import type { CallOptions, CampaignOptions, ConfigOptions, LockOptions, SemaphoreOptions, ServiceFilter, WaitOptions } from "./options.js";
@@ -285,6 +286,21 @@ export class Client {
     const { ifData, signal } = checkOptions(options, "ifData signal");
     const body = JSON.stringify({ id, base64: ifData === undefined ? undefined : toBytes(ifData).toString("base64") });
     await this.#transport.write({ method: "POST", path: `${queueResource(queue)}/cancel`, body, signal });
+  }
+
+  /**
+   * Looks up a job by its ID, or the ID's last component. It waits up to `waitMs` for the state failed, finished,
+   * cancelled or unknown, and then returns the job in whatever state. Only {@link Item.finish} makes it
+   * finished; after a plain acknowledgement it is unknown.
+   */
+  async job(queue: string, id: string, options: CallOptions & { waitMs?: number } = {}): Promise<JobStatus> {
+    const { waitMs = 0, signal } = checkOptions(options, "waitMs signal");
+    return lookUp(this.#transport, queue, id, waitMs, signal);
+  }
+
+  /** Like {@link cancel}, but also removes a running job, whose worker loses it. {@link job} then reports it as cancelled. */
+  async abort(queue: string, id: string, { signal }: CallOptions = {}): Promise<void> {
+    await this.#transport.write({ method: "POST", path: `${queueResource(queue)}/abort`, body: JSON.stringify({ id }), signal });
   }
 
   /** Counts a queue's items, including claimed and delayed ones, but not failed ones. */

@@ -5,7 +5,7 @@ import type { Op } from "./op.js";
 import { afterBlock } from "./outcomes.js";
 import { type Grant, type Session, type Sessions, isExpiry, validShare } from "./session.js";
 import { Scope, onAbort, sleep } from "./signals.js";
-import { type Outcome, type Result, outcomeOf, parseOutcome } from "./values.js";
+import { type Json, type Outcome, type Result, outcomeOf, parseOutcome } from "./values.js";
 
 /**
  * A hold's callback. Timers and promises that it creates inherit it, so it drops the grant when it ends.
@@ -42,20 +42,30 @@ function bodyOf(op: Op): Op["body"] {
 }
 
 /** @internal */
-export async function transact(
+export async function transact(...parameters: Parameters<typeof postOperations>): Promise<Outcome> {
+  return outcomeOf(await postOperations(...parameters));
+}
+
+/**
+ * Like transact, but returns the whole response.
+ *
+ * @internal
+ */
+export async function postOperations(
   sessions: Sessions,
   path: string,
   branches: Record<string, readonly Op[]>,
   signal?: AbortSignal,
   grant?: Grant,
-): Promise<Outcome> {
-  const body = JSON.stringify(Object.fromEntries(Object.entries(branches).map(([name, ops]) => [name, ops.map(bodyOf)])));
+  fields?: object,
+): Promise<Json> {
+  const body = JSON.stringify({ ...Object.fromEntries(Object.entries(branches).map(([name, ops]) => [name, ops.map(bodyOf)])), ...fields });
   const needsSession = Object.values(branches).some((ops) => ops.some((op) => op.needsSession));
   const session = needsSession ? (grant?.session ?? (await sessions.get(false, signal))) : undefined;
   const guard = grant && guarded(grant);
   const headers = { ...session?.header, ...guard?.headers };
   try {
-    return outcomeOf((await sessions.transport.write({ method: "POST", path, body, ...guard, headers, signal, parse: parseOutcome })).body);
+    return (await sessions.transport.write({ method: "POST", path, body, ...guard, headers, signal, parse: parseOutcome })).body;
   } catch (error) {
     if (isExpiry(error)) session?.end("the session has expired");
     throw error;

@@ -4,6 +4,7 @@ export type { Config, ConfigVersion } from "./configs.js";
 export * from "./errors.js";
 export { Hold } from "./hold.js";
 export { Item } from "./item.js";
+export type { JobStatus } from "./jobs.js";
 export type { RateLimiter } from "./limiter.js";
 export * as op from "./op.js";
 export type { Op } from "./op.js";

@@ -1,10 +1,11 @@
 import type { Contender } from "./contender.js";
-import { Hold, guarded, transact } from "./hold.js";
+import { HoldLostError } from "./errors.js";
+import { Hold, guarded, postOperations, transact } from "./hold.js";
 import type { Op } from "./op.js";
 import { type JobError, errorText, jobErrorsOf } from "./queues.js";
 import type { Grant } from "./session.js";
 import type { Request } from "./transport.js";
-import { type Json, type Payload, type Result, delayText, payloadOf } from "./values.js";
+import { type Data, type Json, type Payload, type Result, checkOptions, delayText, outcomeOf, payloadOf, toBytes } from "./values.js";
 
 /** A claimed job. Unless it is acknowledged, it returns to the queue. */
 export class Item extends Hold implements Payload {
@@ -22,12 +23,14 @@ export class Item extends Hold implements Payload {
   /** The time for which a schedule added the job, if one did. */
   readonly due?: Date;
   readonly #contender: Contender;
+  readonly #grant: Grant;
 
   /** @internal */
   constructor(contender: Contender, grant: Grant, signal?: AbortSignal) {
     super(contender, grant, signal);
     const { state } = contender;
     this.#contender = contender;
+    this.#grant = grant;
     ({ path: this.path, id: this.id, attempt: this.attempt, origin: this.origin } = state);
     ({ data: this.data, text: this.text } = payloadOf(state));
     this.errors = jobErrorsOf(state);
@@ -46,6 +49,36 @@ export class Item extends Hold implements Payload {
     return results;
   }
 
+  /**
+   * Like {@link ack}, but also stores a result of up to 64 KiB, for `keepMs` or ten minutes. `Client.job`
+   * returns it. If the cluster has no space for it, it is dropped with a warning.
+   */
+  async finish(result: Data, options: { keepMs?: number; ops?: Op[] } = {}): Promise<Result[]> {
+    const { sessions, target } = this.#contender;
+    const { ops = [] } = options;
+    const response = await this.writeLast((grant) => {
+      const { keepMs } = checkOptions(options, "keepMs ops");
+      const fields = { result: { base64: toBytes(result).toString("base64") }, keep: keepMs === undefined ? undefined : `${Math.ceil(keepMs)}ms` };
+      return postOperations(sessions, target.path + "/ack", { then: ops }, undefined, grant, fields);
+    }, ops);
+    this.#contender.forget(true);
+    this.#report(response);
+    return outcomeOf(response).results;
+  }
+
+  /** Stores up to 64 KiB for `Client.job` until this attempt ends. A lack of space only causes a warning. */
+  async progress(data: Data): Promise<void> {
+    const { sessions, target } = this.#contender;
+    const request = { method: "POST", path: target.path + "/progress", body: toBytes(data), ...guarded(this.#grant) };
+    this.checkGrant();
+    try {
+      this.#report((await sessions.transport.call(request)).body);
+    } catch (error) {
+      if (error instanceof HoldLostError && !this.#grant.ending) this.#grant.lose("its node was deleted");
+      throw error;
+    }
+  }
+
   /** Ends the hold, and makes the job available again after delayMs. This delivery counts as an attempt. */
   async retry(delayMs: number): Promise<void> {
     await this.#endWith("/release", () => ({ query: { delay: delayText(delayMs) } }));
@@ -58,9 +91,16 @@ export class Item extends Hold implements Payload {
 
   /** Stores error, and fails the job without further attempts. If the worker has a `failedQueue`, the job moves there. */
   async fail(error: unknown): Promise<void> {
-    const { sessions, target } = this.#contender;
-    const { warnings = [] } = await this.#endWith("/fail", () => ({ query: { to: target.failedQueue }, body: errorText(error) }));
-    for (const warning of warnings) sessions.transport.settings.warn(`job ${this.id}: ${warning}`);
+    this.#report(await this.#endWith("/fail", () => ({ query: { to: this.#contender.target.failedQueue }, body: errorText(error) })));
+  }
+
+  #report({ warnings = [] }: Json): void {
+    const { transport } = this.#contender.sessions;
+    for (const warning of warnings) {
+      const repeats = warning.includes("feature level"); // for every job
+      if (!(repeats && transport.reportedLevel)) transport.settings.warn(`job ${this.id}: ${warning}`);
+      transport.reportedLevel ||= repeats;
+    }
   }
 
   /** It calls parts during the write, so that an invalid argument counts as a failed write. */

@@ -134,6 +134,8 @@ export class Transport {
   readonly #reloader: Reloader;
   readonly #rejections: Rejections;
   #survey: Survey; // of the server in use
+  /** A warning has said that the cluster's feature level is too low. */
+  reportedLevel = false;
   #moved = false;
   #certificatePause = certificateCheck;
   #certificateDue: number;
@@ -190,7 +192,7 @@ export class Transport {
   /** Sends a request that is safe to repeat until it succeeds or fails for good. */
   call(request: Request): Promise<Reply> {
     const call = this.#newCall(request, false);
-    if (request.method !== "GET" || startsWatch(request)) return this.#open(call);
+    if (request.method !== "GET" || startsWatch(request) || request.waitMs) return this.#open(call);
     return this.#concurrency.requests.run(isSmall(request), request.signal, (slot) => this.#open(call, slot));
   }
 
@@ -260,8 +262,7 @@ export class Transport {
 
   #attemptLimiter({ request, stream, failures }: Call): Limiter | undefined {
     if (startsWatch(request)) return stream ? this.#concurrency.streams : this.#concurrency.snapshots;
-    const isWaiter = request.method === "POST" && Boolean(request.waitMs);
-    return request.replaysWait || (isWaiter && failures > 0) ? this.#concurrency.replays : undefined; // a replay uses the short lane
+    return request.replaysWait || (request.waitMs && failures > 0) ? this.#concurrency.replays : undefined; // a replay uses the short lane
   }
 
   #newAttempt(link: Link, call: Call, extra = false): Attempt {

@@ -139,7 +139,7 @@ export class Worker {
       this.#dispatcher.free(job);
     } else if (!item.valid) {
       if (failure?.error === grant.loss) failure = undefined;
-      report(`was interrupted, and may be delivered again (${grant.loss?.message ?? "its handler released it"})`);
+      report(`was interrupted; unless it was aborted, it will be delivered again (${grant.loss?.message ?? "its handler released it"})`);
       this.#dispatcher.release(job, !grant.loss);
     } else if (this.#aborted.signal.aborted) {
       report(failure ? "was interrupted" : "returns to the queue, because consume was aborted; ack() would have finished it");

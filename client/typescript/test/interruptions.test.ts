@@ -12,6 +12,7 @@ const [server] = [...(await startCluster(1)).keys()] as [string];
 const timeoutMs = 200;
 const outageMs = 500;
 const sample = ["put", "lock", "take", "register", "watch"]; // make test-clients-long sets EVERY_CALL
+const jobs = new Map<string, string>(); // the ID of the job in ROOT/aborted, by root
 
 type Start = (client: Client, root: string, options: { signal: AbortSignal }) => Promise<unknown>;
 
@@ -25,6 +26,8 @@ const reads: Record<string, Start> = {
   tree: (c, root, o) => c.tree(root, o),
   leader: (c, root, o) => c.leader(`${root}/line`, o),
   queueLength: (c, root, o) => c.queueLength(`${root}/queue`, o),
+  job: (c, root, o) => c.job(`${root}/aborted`, jobs.get(root)!, { waitMs: 10, ...o }),
+  configSchema: (c, root, o) => c.configSchema(`${root}/config`, o),
   instances: (c, root, o) => c.instances(root.slice(1), o),
   getConfig: (c, root, o) => c.getConfig(`${root}/config`, o),
   configHistory: (c, root, o) => c.configHistory(`${root}/config`, o),
@@ -50,6 +53,7 @@ const writes: Record<string, Start> = {
   enqueue: (c, root, o) => c.enqueue(`${root}/effects/a`, "", o),
   tryEnqueue: (c, root, o) => c.tryEnqueue(`${root}/effects/a`, "", o),
   rollbackConfig: (c, root, o) => c.rollbackConfig(`${root}/config`, 1, o),
+  abort: (c, root, o) => c.abort(`${root}/aborted`, jobs.get(root)!, o),
   setConfig: (c, root, o) => c.setConfig(`${root}/effects/a`, 1, o),
 };
 const holds: Record<string, Start> = {
@@ -57,6 +61,7 @@ const holds: Record<string, Start> = {
   compatible: (c, root, o) => c.lock(`${root}/line`, commit(root), { compatible: "kazoo", ...o }),
   semaphore: (c, root, o) => c.semaphore(`${root}/line`, commit(root), { permits: 1, ...o }),
   campaign: (c, root, o) => c.campaign(`${root}/line`, commit(root), o),
+  finish: (c, root, o) => c.take(`${root}/queue`, (item) => item.progress("").then(() => item.finish("", { ops: [effect(root)] })), o),
   take: (c, root, o) => c.take(`${root}/queue`, (item) => item.ack(effect(root)), o),
 };
 
@@ -80,7 +85,8 @@ async function effects(observer: Client, root: string): Promise<number> {
   const items = [...nodes.keys()].filter((path) => path.startsWith("/effects/a/items/"));
   if (items.length > 0) return items.length;
   const single = nodes.get("/effects/a");
-  return single ? single.version + 1 : nodes.get("/effects")!.numChildren + Number(!nodes.has("/victim")) + nodes.get("/config")!.version;
+  const removed = ["/victim", jobs.get(root)!.slice(root.length)].filter((path) => !nodes.has(path));
+  return single ? single.version + 1 : nodes.get("/effects")!.numChildren + removed.length + nodes.get("/config")!.version;
 }
 
 /** Deletes the nodes that the call owns, and returns the zxid at which it did, or 0. */
@@ -101,6 +107,7 @@ async function trial(observer: Client, name: string, start: Start, fault: Fault,
   const root = `/${name}-${fault}-${step}`;
   const nodes = [op.create(`${root}/effects`, "", { parents: true }), op.create(`${root}/victim`), op.create(`${root}/config`, "1")];
   await observer.transaction([...nodes, op.enqueue(`${root}/queue`, "")]);
+  jobs.set(root, await observer.enqueue(`${root}/aborted`, ""));
   const aborting = new AbortController();
   let messages = 0;
   let downUntil = 0;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BadRequestError, Client, ClosedError, type Item, NoNodeError, WaitTimeoutError, op } from "coxswain";
+import { BadRequestError, Client, ClosedError, HoldLostError, type Item, NoNodeError, WaitTimeoutError, op } from "coxswain";
 import { Transport } from "../dist/transport.js";
 import { startCluster } from "./cluster.js";
 import { relay } from "./relay.js";
@@ -168,4 +168,48 @@ test("tryEnqueue reports a duplicate", async () => {
   await using client = connect();
   const { id, added } = await client.tryEnqueue("tried", "", { key: "k" });
   assert.deepEqual([added, await client.tryEnqueue("tried", "", { key: "k" })], [true, { id, added: false }]);
+});
+
+test("a job reports its progress and result", async () => {
+  await using client = connect();
+  const id = await client.enqueue("exports", "");
+  const status = { id, attempts: 1, errors: [], progress: undefined, result: undefined, resultDropped: false };
+  assert.deepEqual(await client.job("exports", id, { waitMs: 10 }), { ...status, state: "ready", attempts: 0 });
+  await client.take("exports", async (job) => {
+    await job.progress("40%");
+    const progress = { data: Buffer.from("40%"), text: "40%" };
+    assert.deepEqual(await client.job("exports", id.split("/").at(-1)!), { ...status, state: "claimed", progress });
+    const results = await job.finish("", { ops: [op.incr("/exported")], keepMs: 60_000 });
+    assert.deepEqual([results.map(({ sum }) => sum), job.acknowledged], [[1], true]);
+  });
+  assert.deepEqual(await client.job("exports", id), { ...status, state: "finished", result: { data: Buffer.alloc(0), text: "" } });
+});
+
+test("a job without a record is unknown", async () => {
+  await using client = connect();
+  const id = await client.enqueue("plain", "");
+  await client.take("plain", (job) => job.ack());
+  assert.equal((await client.job("plain", id, { waitMs: Infinity })).state, "unknown");
+  for (const bad of ["", ".."]) await assert.rejects(client.job("plain", bad), BadRequestError);
+  await assert.rejects(client.job("plain", id, { waitMs: NaN }), RangeError);
+});
+
+test("a rejected result acknowledges nothing", async () => {
+  await using client = connect();
+  for (const result of ["x".repeat(64 * 1024 + 1), { not: "bytes" }]) {
+    const [id, stopping] = [await client.enqueue("rejected", ""), new AbortController()];
+    const handle = (job: Item) => (stopping.abort(), job.finish(result as string).catch(() => {}));
+    await client.consume("rejected", handle, { maxAttempts: 1, stop: stopping.signal });
+    assert.equal((await client.job("rejected", id)).state, "failed");
+  }
+});
+
+test("abort ends the handler and every wait", async () => {
+  await using client = connect();
+  const id = await client.enqueue("aborted", "");
+  // They outnumber the requests that a client sends at a time, and must not hold up the others.
+  const waits = Array.from({ length: 200 }, () => client.job("aborted", id, { waitMs: Infinity }));
+  await assert.rejects(client.take("aborted", (job) => client.abort("aborted", id).then(() => job.sleep())), HoldLostError);
+  assert.deepEqual(new Set((await Promise.all(waits)).map(({ state }) => state)), new Set(["cancelled"]));
+  await assert.rejects(client.abort("aborted", id), NoNodeError);
 });
