@@ -19,8 +19,8 @@ from ._blocks import Block, adopt_block, block_exit
 from ._cleanup import Cleanup
 from ._contender import Contender
 from ._entries import Caller, Entry
-from ._errors import Closed, Error, WaitTimeout
-from ._leading import judge_term
+from ._errors import Closed, WaitTimeout
+from ._leading import terms
 from ._owners import bind_caller
 from ._policy import WorkerOptions
 from ._registration import Registering
@@ -601,17 +601,10 @@ class Client:
         Setting stop interrupts work as a loss does. Once work has ended, lead resigns and returns None.
         """
         _check_stop(stop)
-        while not (stop and stop.is_set()):
-            hold, finished = None, False
-            try:
-                with Lock(self, self._inner._candidacy(name, value, compatible, stop), Hold) as hold:
-                    result = _completed(work(hold))
-                    finished = hold.valid  # otherwise the loss may be why it returned
-                    return result
-            except Error as e:
-                if finished:
-                    raise
-                judge_term(self._inner._sessions, e, hold._inner if hold else None, stop)
+        for term in terms(self._inner._states, stop):
+            with term, Lock(self, self._inner._candidacy(name, value, compatible, stop), Hold) as hold:
+                term.hold = hold._inner
+                return term.finish(_completed(work(hold)))
         return None
 
     def consume(

@@ -2,15 +2,15 @@
 
 import asyncio
 import threading
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from ._contender import Contender
 from ._errors import Closed, Error
 from ._holds import Hold
-from ._session import Grant, Sessions
-from ._state import log
-
-STOP_CHECK = 0.1  # seconds; the loop cannot wait for a threading.Event
+from ._runtime import STOP_CHECK
+from ._session import Grant
+from ._state import States, log
 
 type Stop = asyncio.Event | threading.Event
 
@@ -44,7 +44,7 @@ class Candidate(Contender):
     async def _await_stop(self) -> None:
         if isinstance(self.stop, asyncio.Event):
             await self.stop.wait()
-        while not self.stop.is_set():  # noqa: ASYNC110
+        while not self.stop.is_set():  # noqa: ASYNC110 - the loop cannot wait for a threading.Event
             await asyncio.sleep(STOP_CHECK)
         if self._waiting:
             self._waiting.reschedule(0)
@@ -56,12 +56,35 @@ class Candidate(Contender):
             await super()._abandon(grant)
 
 
-def judge_term(sessions: Sessions, error: Error, hold: Hold | None, stop: Stop | None) -> None:
-    """Raise unless error, which has ended an unfinished term, is the loss of its hold or place."""
-    if not (hold._explains(error) if hold else error.code == "Lost"):
-        raise error
-    if stop and stop.is_set():
-        return
-    if sessions.transport.states.current == "closed":
-        raise Closed("the client is closed") from error
-    log.warning("campaigning again: %s", error)
+class Term:
+    """Surrounds one candidacy, and suppresses the loss of its place, or of its hold during the work."""
+
+    def __init__(self, states: States, stop: Stop | None) -> None:
+        self._states, self._stop = states, stop
+        self.hold: Hold | None = None
+        self._finished = False
+
+    def finish[T](self, result: T) -> T:
+        """Record that the work has returned result."""
+        self._finished = bool(self.hold and self.hold.valid)  # otherwise the loss may be why it returned
+        return result
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> bool:
+        if self._finished or not isinstance(error, Error):
+            return False
+        if not (self.hold._explains(error) if self.hold else error.code == "Lost"):
+            return False
+        if self._stop and self._stop.is_set():
+            return True
+        if self._states.current == "closed":
+            raise Closed("the client is closed") from error
+        log.warning("campaigning again: %s", error)
+        return True
+
+
+def terms(states: States, stop: Stop | None) -> Iterator[Term]:
+    while not (stop and stop.is_set()):
+        yield Term(states, stop)

@@ -14,6 +14,7 @@ from typing import Any
 # Python runs signal handlers in the main thread, but does not wake it if another thread has received the
 # signal, as any may after the process was stopped. The main thread therefore waits this long at a time.
 SIGNAL_CHECK = 0.2
+STOP_CHECK = 0.1  # seconds between looks at a reason to stop that cannot wake the waiter
 BATCH = 32  # callbacks that a Pacer runs in one iteration of the event loop
 
 now: Callable[[], float]

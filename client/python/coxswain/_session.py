@@ -2,7 +2,6 @@
 
 import asyncio
 import json
-import math
 import os
 import socket
 import sys
@@ -14,13 +13,13 @@ from urllib.parse import quote, unquote
 from ._direct import enter_loop
 from ._errors import Closed, Error, HoldLost, SessionExpired, Unavailable
 from ._exchange import Lane
+from ._pacing import Pacing
 from ._runtime import now
 from ._state import log
 from ._transport import Request, Transport
 from ._values import Json
 
 VALID_SHARE = 7 / 8  # of the TTL; the rest allows for clock drift
-RENEWAL_SHARE = 1 / 8  # of the TTL, which blocking handlers must leave for a renewal
 WATCH_DELAY = 0.25  # before new holds are watched, so that short ones cost no request
 CHECK_INTERVAL = 1.0  # for the nodes that await_deletion is given
 HOLDS_PER_POLL = 500  # few enough for the server to check within a fraction of a second
@@ -108,10 +107,8 @@ class Session:
         self.grants: set[Grant] = set()
         self.has_ephemerals = False  # the program has asked for an ephemeral node
         self.ended = asyncio.Event()
-        self._renewed = renewed  # when the last confirmed renewal was sent
-        self._longest_step = 0.0  # seconds for which a handler has run without awaiting
-        self._longest_step_at = -math.inf
-        self._turn_length = 0.0  # seconds for which handlers have run in this iteration of the loop
+        self.renewed = renewed  # when the last confirmed renewal was sent
+        self.pacing = Pacing()
         self._unwatched: set[Grant] = set()
         self._checked: set[Grant] = set()
         self._needs_poll = asyncio.Event()
@@ -128,33 +125,12 @@ class Session:
         task.add_done_callback(self._tasks.discard)
 
     def remaining(self) -> float:
-        return self._renewed + self.ttl * VALID_SHARE - now()
+        return self.renewed + self.ttl * VALID_SHARE - now()
 
     @property
     def overdue(self) -> bool:
         """Whether the periodic renewal is due or unconfirmed, so that blocking the loop could lose holds."""
         return self._until_renewal() <= 0
-
-    def note_blocking(self, seconds: float) -> None:
-        """Record that a handler has just occupied the loop."""
-        loop = asyncio._get_running_loop()  # there is none if the handler is being destroyed
-        if loop and not self._turn_length:
-            loop.call_soon(setattr, self, "_turn_length", 0.0)
-        self._turn_length += seconds
-        if self._turn_length >= self.ttl / 2:  # more than programs may block for, so it counts as one step
-            seconds = self._turn_length
-        if seconds >= self._longest_step or self._longest_step_at < self._renewed:
-            self._longest_step, self._longest_step_at = seconds, now()
-
-    @property
-    def starved(self) -> bool:
-        """Whether another step as long as the longest since the last renewal could lose the holds."""
-        return (
-            self._longest_step_at > self._renewed
-            and 0 < self.remaining() < self._longest_step + self.ttl * RENEWAL_SHARE
-            and self.overdue
-            and self.transport.states.current == "connected"
-        )
 
     async def catch_up(self) -> None:
         """Return once a renewal has been confirmed or has failed."""
@@ -224,7 +200,7 @@ class Session:
             raise
         if self.remaining() <= 0:
             self._lapse()
-        self._renewed = max(self._renewed, response.sent)
+        self.renewed = max(self.renewed, response.sent)
         lost = set(response.body.get("lost", ()))
         for grant in grants:
             if grant.token in lost and not grant.ending:
@@ -235,7 +211,7 @@ class Session:
             grant.valid()
 
     def _until_renewal(self) -> float:
-        return self._renewed + self.ttl / 3 - now()
+        return self.renewed + self.ttl / 3 - now()
 
     async def _keep_renewing(self) -> None:
         while True:

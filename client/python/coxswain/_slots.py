@@ -18,12 +18,10 @@ from ._entries import _made_here
 from ._errors import Closed
 from ._items import Item
 from ._pacing import paced
-from ._runtime import SIGNAL_CHECK
+from ._runtime import SIGNAL_CHECK, STOP_CHECK
 from ._state import log
 from ._worker import Worker
 from ._writes import enter_block, leave_block
-
-STOP_CHECK = 0.2  # how soon a blocking worker notices that it has failed
 
 _slot_tasks: set[asyncio.Task[None]] = set()  # a slot may outlast consume, and the loop holds tasks weakly
 

@@ -13,11 +13,11 @@ from ._cache import Cache
 from ._configs import Config, ConfigVersion, config_of, valid_configs, version_of
 from ._contender import Contender
 from ._deletion import Deletion
-from ._errors import Error, NoNode
+from ._errors import NoNode
 from ._holds import Hold
 from ._items import Item
 from ._jobs import JobStatus, look_up
-from ._leading import Candidate, Stop, judge_term
+from ._leading import Candidate, Stop, terms
 from ._limiter import RateLimiter
 from ._locks import Lock, no_claims
 from ._partitions import Member, Partition
@@ -306,17 +306,11 @@ class Client:
         Setting stop also cancels work. Once work has ended, lead resigns and returns None.
         """
         _check_stop(stop)
-        while not (stop and stop.is_set()):
-            hold, finished = None, False
-            try:
+        for term in terms(self._states, stop):
+            with term:
                 async with self._candidacy(name, value, compatible, stop) as hold:
-                    result = await work(hold)
-                    finished = hold.valid  # otherwise the loss may be why it returned
-                    return result
-            except Error as e:
-                if finished:
-                    raise
-                judge_term(self._sessions, e, hold, stop)
+                    term.hold = hold
+                    return term.finish(await work(hold))
         return None
 
     async def leader(self, name: str) -> Leader | None:
