@@ -562,9 +562,8 @@ class Client:
     ) -> Config:
         """Like set_config, with the value of an earlier version. Raise NoNode unless that is retained."""
         url, query = recipe_resource("config", name), {"rollback": version, "comment": comment or None}
-        value = await self._read(url, version=version)
         written = await write(self._transport, Request("POST", url, query, headers=if_match(if_zxid)))
-        return config_of(written.body, value)
+        return config_of(written.body, written.body["value"])
 
     def watch_config(self, name: str) -> Watch[Config]:
         """Yield the last valid value and each new one. An absent or invalid value is logged.

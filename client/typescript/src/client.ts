@@ -422,8 +422,8 @@ export class Client {
   async rollbackConfig<T = unknown>(name: string, version: number, options: ConfigOptions = {}): Promise<Config<T>> {
     const { ifZxid, comment, signal } = checkOptions(options, "ifZxid comment signal");
     const request = { method: "POST", path: recipeResource("config", name), query: { rollback: version, comment }, headers: ifMatch(ifZxid), signal };
-    const value = await this.#read(request.path, { query: { version }, signal });
-    return configOf((await this.#transport.write(request)).body, value);
+    const { body } = await this.#transport.write(request);
+    return configOf(body, body.value);
   }
 
   /** Yields the last valid value and each new one. It warns about an absent or invalid value. */
