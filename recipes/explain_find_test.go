@@ -123,6 +123,24 @@ func TestExplainTreeOmitsOnceResults(t *testing.T) {
 	})
 }
 
+func TestTimersOfOtherRecipesHideNoLease(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, c := startWithRoot(t)
+		createNumbered(t, c, "/leases/%d", 1, client.TTL(time.Hour))
+		for _, pattern := range []string{
+			"/q/.keys/%032d", "/q/.errors/500-%010d", "/q/.results/500-%010d", "/q/items/500-%010d/not-due", "/once/results/key-%d",
+		} {
+			if createNumbered(t, c, pattern, wire.FindTransientMax+1, client.TTL(time.Hour)); testing.Short() {
+				break
+			}
+		}
+		all, err := recipes.ExplainTree(within(t), c, "/")
+		if err != nil || len(all) != 1 || all[0].Path != "/leases/0" {
+			t.Errorf("got %+v, %v", all, err)
+		}
+	})
+}
+
 func TestExplainFindsForeignSemaphoresAndWriteLocks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		_, c := startWithRoot(t)

@@ -19,7 +19,8 @@ const (
 // FindTransientMax is the number of ephemeral nodes, TTL nodes and contenders that FindTransient
 // may examine before failing with TooMany. The server normally examines only the subtree. If the
 // subtree has more nodes than this, all of the cluster's ephemeral and TTL nodes count toward the
-// limit, in addition to the subtree's other contenders.
+// limit, in addition to the subtree's other contenders. The TTL nodes of queues and of recipes.Once
+// are neither counted nor returned.
 const FindTransientMax = 10_000
 
 func appendFind(dst []byte, r *Request) []byte {

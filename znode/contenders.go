@@ -65,7 +65,8 @@ func (t *Tree) Contenders(root, after string) iter.Seq[*Node] {
 	}
 }
 
-// Transient iterates over all ephemeral nodes and childless TTL nodes, in no particular order.
+// Transient iterates over all ephemeral nodes and the childless TTL nodes of [PlainClass], in no
+// particular order.
 func (t *Tree) Transient() iter.Seq[*Node] {
 	return func(yield func(*Node) bool) {
 		more := true
@@ -85,6 +86,10 @@ func (t *Tree) Transient() iter.Seq[*Node] {
 				return
 			}
 		}
-		sorted.Ascend(t.deadlines.set, deadline{Lane{Kind: TTL}, math.MinInt64, 0, new(place)}, func(d deadline) bool { return visit(d.at) })
+		for lane := range t.Lanes() {
+			if more && lane.Kind == TTL && lane.Class == PlainClass {
+				sorted.Ascend(t.deadlines.set, deadline{lane, math.MinInt64, 0, new(place)}, func(d deadline) bool { return d.Lane == lane && visit(d.at) })
+			}
+		}
 	}
 }

@@ -39,31 +39,48 @@ func deadlineOf(n *Node) deadline {
 	return d
 }
 
-// A Lane is the set of expiring nodes of one kind in one namespace. Each lane can be scanned for
+// A Lane is the set of expiring nodes of one kind and class in one namespace. Each lane can be scanned for
 // expired nodes without visiting the nodes of other lanes.
 type Lane struct {
 	Kind      Kind
 	Namespace string // empty outside namespaces
-	Keys      bool   // key markers, which can outlast their deadlines by hours
+	Class     Class
+}
+
+// A Class separates TTL nodes that can be very many, so that they cost the others nothing.
+type Class uint8
+
+const (
+	PlainClass  Class = iota
+	RecordClass       // the delays, errors and results of jobs, and the results of recipes.Once
+	KeyClass          // key markers, which can outlast their deadlines by hours
+)
+
+// Class returns the class of n.
+func (n *Node) Class() Class {
+	if !n.isTTL() {
+		return PlainClass
+	}
+	switch parent := nodepath.Parent(n.at.path); {
+	case n.isKeyMarker():
+		return KeyClass
+	case n.isRecordIn(layout.ErrorsName), n.isRecordIn(layout.ResultsName),
+		n.Name() == layout.NotDueName && layout.IsItem(parent),
+		n.isLeafIn(layout.OnceResultsName) && strings.HasPrefix(n.Name(), layout.OnceKeyPrefix):
+		return RecordClass
+	}
+	return PlainClass
 }
 
 // Lane returns the lane of a container or TTL node.
 func (n *Node) Lane() Lane {
-	lane := Lane{Kind: n.Kind(), Keys: n.isKeyMarker()}
+	lane := Lane{Kind: n.Kind(), Class: n.Class()}
 	if rest, ok := strings.CutPrefix(n.at.path, access.NamespaceParent+"/"); ok {
 		if name, _, below := strings.Cut(rest, "/"); below {
 			lane.Namespace = name
 		}
 	}
 	return lane
-}
-
-// successor returns the first possible lane that sorts after l.
-func (l Lane) successor() Lane {
-	if l.Keys {
-		return Lane{Kind: l.Kind, Namespace: l.Namespace + "\x00"}
-	}
-	return Lane{l.Kind, l.Namespace, true}
 }
 
 func (a *deadline) compareTime(b *deadline) int {
@@ -80,8 +97,8 @@ func newDeadlines() deadlines {
 			return a.Kind < b.Kind
 		case a.Namespace != b.Namespace:
 			return a.Namespace < b.Namespace
-		case a.Keys != b.Keys:
-			return b.Keys
+		case a.Class != b.Class:
+			return a.Class < b.Class
 		}
 		return a.compareTime(&b) < 0
 	})}
@@ -196,7 +213,7 @@ func (t *Tree) Lanes() iter.Seq2[Lane, int64] {
 		for from, more := (Lane{}), true; more; {
 			more = false
 			sorted.Ascend(t.deadlines.set, deadline{from, math.MinInt64, 0, new(place)}, func(d deadline) bool {
-				from, more = d.Lane.successor(), yield(d.Lane, d.lastMS)
+				from, more = Lane{d.Kind, d.Namespace, d.Class + 1}, yield(d.Lane, d.lastMS)
 				return false
 			})
 		}

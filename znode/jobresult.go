@@ -9,9 +9,6 @@ import (
 
 func createsResult(op Op) bool { return op.Kind == OpCreate && op.Flags&CreateResult != 0 }
 
-// IsJobResult reports whether n holds the result or progress of a queue item.
-func (n *Node) IsJobResult() bool { return n.isRecordIn(layout.ResultsName) }
-
 // createResult applies an OpCreate with CreateResult. It replaces the TTL node at
 // [layout.ResultPath] with one that has the item's ACL, and whose data is
 //

@@ -15,7 +15,7 @@ import (
 
 const (
 	// NotDueName is the name of an item's delay node.
-	NotDueName = "not-due"
+	NotDueName = layout.NotDueName
 
 	// PriorityDefault is in the middle of the range of priorities.
 	PriorityDefault = 500

@@ -206,9 +206,9 @@ func (s *search) transientCandidates(yield func(string) bool) {
 	}
 }
 
-// isTransient excludes job results, which can outnumber the nodes that a search may examine.
+// isTransient excludes the TTL nodes of queues and Once, which can outnumber the nodes that a search may examine.
 func isTransient(n *znode.Node) bool {
-	return n.Kind() == znode.Ephemeral || n.Kind() == znode.TTL && !n.IsJobResult()
+	return n.Kind() == znode.Ephemeral || n.Kind() == znode.TTL && n.Class() == znode.PlainClass
 }
 
 func (s *search) selectRoots() {

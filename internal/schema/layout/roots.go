@@ -40,5 +40,6 @@ const (
 	FailedPrefix  = "~failed."  // a queue item that has failed
 	OriginMark    = "from="     // follows RetryInfix in an item that came from another queue
 	ClaimName     = "claim"     // child of a claimed queue item
+	NotDueName    = "not-due"   // child of a delayed queue item
 	DelayName     = "delay"     // child of a lock that has a lock-delay
 )
