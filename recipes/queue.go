@@ -171,24 +171,43 @@ func (q *Queue) Put(ctx context.Context, data []byte, options ...PutOption) (str
 
 // Len returns the number of items, including claimed and delayed items, but not failed ones.
 func (q *Queue) Len(ctx context.Context) (int64, error) {
-	var length int64
-	for after, limit := queueitem.OwnPrefix, queuePageMin; ; limit = queuePageMax {
-		page, err := q.c.ChildrenPage(ctx, q.items(), after, limit)
-		if errors.Is(err, client.ErrNoNode) {
-			return 0, nil
-		} else if err != nil {
-			return 0, failed("len", q.path, err)
+	n, err := q.count(ctx)
+	if errors.Is(err, client.ErrNoNode) {
+		return 0, nil
+	}
+	return n, failed("len", q.path, err)
+}
+
+// count either subtracts the failed items and schedules from the number of children, or counts the
+// names before theirs. It reads growing pages of both until one of them is complete.
+func (q *Queue) count(ctx context.Context) (int64, error) {
+	var own int64
+	for after, limit := queueitem.OwnPrefix, queuePageMin; ; limit = min(queuePageMin*limit, queuePageMax+1) {
+		page, err := q.c.ChildrenPage(ctx, q.items(), after, min(limit, queuePageMax))
+		if err != nil {
+			return 0, err
 		}
 		for _, child := range page.Children {
 			after = child.Name
-			if strings.HasPrefix(child.Name, queueitem.OwnPrefix) && sequence(child.Name) == "" {
-				length--
+			if isOwn(child) {
+				own++
 			}
 		}
 		if !page.More {
-			return max(length+page.Stat.NumChildren, 0), nil
+			return max(page.Stat.NumChildren-own, 0), nil
+		}
+		if limit <= queuePageMax {
+			page, err = q.c.ChildrenPage(ctx, q.items(), "", limit)
+			if n := slices.IndexFunc(page.Children, isOwn); n >= 0 || err != nil {
+				return int64(max(n, 0)), err
+			}
 		}
 	}
+}
+
+// isOwn reports whether a child of the items node is a failed item or part of a schedule.
+func isOwn(child client.Child) bool {
+	return strings.HasPrefix(child.Name, queueitem.OwnPrefix) && sequence(child.Name) == ""
 }
 
 // TryTake claims an item without waiting. It returns [ErrEmpty] if none is available.

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 // A Failure is the error that ended one of an item's attempts.
@@ -47,13 +49,55 @@ func parseFailures(record []byte) (failures []Failure) {
 }
 
 // Failed is like [Queue.Items] for the items that [Queue.Requeue] accepts: those in the state
-// [ItemFailed], and those that came to q as their [WorkerOptions.FailedQueue].
+// [ItemFailed], and those that came to q as their [WorkerOptions.FailedQueue]. Unless q has some of
+// the latter, Failed reads only the names of the other items, and takes no snapshot.
 func (q *Queue) Failed(ctx context.Context) iter.Seq2[ItemInfo, error] {
 	return func(yield func(ItemInfo, error) bool) {
-		for item, err := range q.Items(ctx) {
+		list := q.failedInPlace
+		switch found, err := q.hasFailedElsewhere(ctx); {
+		case err != nil:
+			yield(ItemInfo{}, failed("list", q.path, err))
+			return
+		case found:
+			list = q.Items
+		}
+		for item, err := range list(ctx) {
 			if (err != nil || queueitem.HasFailed(item.Path)) && !yield(item, err) {
 				return
 			}
+		}
+	}
+}
+
+// hasFailedElsewhere reports whether an item came to q as its failed queue. Such items sort among the
+// waiting ones.
+func (q *Queue) hasFailedElsewhere(ctx context.Context) (bool, error) {
+	for child, err := range q.children(ctx, "") {
+		switch {
+		case err != nil || isOwn(child):
+			return false, err
+		case strings.Contains(child.Name, layout.OriginMark) && queueitem.From(nodepath.Join(q.items(), child.Name)) != "":
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+func (q *Queue) failedInPlace(ctx context.Context) iter.Seq2[ItemInfo, error] {
+	return func(yield func(ItemInfo, error) bool) {
+		var last error
+		for child, err := range q.children(ctx, queueitem.FailedPrefix, client.WithStats()) {
+			switch {
+			case err != nil:
+				last = err
+			case isUnreadable(child):
+				last = unreadableError(q.items())
+			case !yield(newItemInfo(client.Entry{Path: nodepath.Join(q.items(), child.Name), Stat: child.Stat}), nil):
+				return
+			}
+		}
+		if last != nil {
+			yield(ItemInfo{}, failed("list", q.path, last))
 		}
 	}
 }
