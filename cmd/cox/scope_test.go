@@ -67,6 +67,8 @@ var walk = []walkStep{
 	{"queue put w job\nqueue items w", `"job"`, onPath}, {"queue move w --all --to v", "/queues/v", onPath},
 	{"queue items x", "inside", read}, {"queue list", "x", read}, {"config list", "x", read}, {"queue put z job\ncreate /queues/z/items/500-0000000000\nqueue cancel z 500-0000000000", "", onPath},
 	{"queue put u payload\nqueue work u -- cat", "payload", onPath | follows},
+	{"queue put t job\ncreate /queues/t/items/500-0000000000\nqueue abort t 500-0000000000", "", onPath},
+	{"queue job t 500-0000000000", "/queues/t/items/500-0000000000", onPath},
 	{"queue failed y", "", onPath}, {"queue requeue y --all", "", onPath}, {"queue pause y", "", onPath}, {"queue resume y", "", onPath},
 	{"queue schedule y s @daily", "@daily", onPath}, {"queue schedules y", "@daily", onPath}, {"queue unschedule y s", "", onPath},
 	{"limiter y --rate 100/s", "", onPath},
@@ -97,6 +99,7 @@ var notInWalk = []string{
 	"help", "version", "completion", "history", "redo", "quit", "printwatches",
 	"session", "session create", "session keep", "session end", "login", "user rotate", "sync", "status",
 	"mirror run", "mirror switch", "mirror reset", "mirror promote", "mirror forget",
+	"queue progress", // it needs a claim; see queuejob.txtar
 }
 
 func TestNamespaceWalkCoversEveryCommand(t *testing.T) {

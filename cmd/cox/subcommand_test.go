@@ -65,7 +65,7 @@ func (s scenario) covers(command, long string) bool {
 }
 
 const (
-	consumerValues = "--retry-after 1h, --max-attempts 1, --fail-status 3, --postpone-status 3, --session x"
+	consumerValues = "--retry-after 1h, --max-attempts 1, --fail-status 3, --postpone-status 3, --keep 1h, --session x"
 	limitValues    = "--nodes 5, --bytes 5, --write-rate 5, --watches 5, --sessions 5, --dns on"
 	loginValues    = "--from-ca no, --from-cert no, --from-key no, --from-user bob, --from-password-file no, --from-token-file no"
 	sourceValues   = "--from-path /other, --from-namespace no, " + loginValues
@@ -90,12 +90,15 @@ var scenarios = []scenario{
 	{"queue put", "it q a; it q a", "--key k"},
 	{"queue put", "it q a --key k", "--keep x"},
 	{"queue put", "it q", "--data-file password"},
-	{"queue work", failOnce + jobs, consumerValues + ", --concurrency x, --stop-timeout x"},
+	{"queue work", failOnce + jobs, consumerValues + ", --concurrency x, --stop-timeout x, --job-timeout x"},
 	{"queue work", strings.Replace(failOnce, "it q", "it q --max-attempts 1", 1) + "; cox queue length f", "--failed-queue f"},
 	{"queue take", "cox queue put q a; it q -- sh -c 'exit 3'" + jobs, consumerValues},
 	{"queue take", "cox queue put q a; it q --max-attempts 1 -- false", "--failed-queue f"},
 	{"queue take", "it q --wait 1ms", "--try"},
 	{"queue take", "it q --try", "--wait 1ms"},
+	{"queue take", "cox queue put q a; it q -- cat", "--result"},
+	{"queue work", "cox queue put q a; it q -- sh -c 'cat; kill -INT $PPID'", "--result"},
+	{"queue job", failedJob + "it q $(cox queue failed q | grep -o '/queues/[^ ]*') >/dev/null", "--wait"},
 	{"queue requeue", failedJob + "it q", "--all"},
 	{"queue cancel", "it q $(cox queue put q a | cut -d' ' -f2)", "--if-data b"},
 	{"queue move", "cox queue put q a; it q --to r", "--all"},

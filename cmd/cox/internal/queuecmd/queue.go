@@ -29,6 +29,10 @@ var (
 	postponeStatusOption = parse.Setting("", "postpone-status", "STATUS", "exit status that delays the job without using an attempt")
 	concurrencyOption    = parse.Setting("", "concurrency", "NUMBER", "jobs to run at a time (default 1)")
 	stopTimeoutOption    = parse.Setting("", "stop-timeout", "DURATION", "how long running jobs may continue after a signal (default 25s)")
+	jobTimeoutOption     = parse.Setting("", "job-timeout", "DURATION", "kill a program and fail its attempt after this long")
+	resultOption         = parse.Flag("", "result", "store the program's output, up to 64 KiB, as the job's result")
+	keepResultOption     = parse.Setting("", "keep", "DURATION", "how long the result is kept (default 10m)")
+	awaitOption          = parse.Flag("", "wait", "wait until the job has ended; exit 1 unless it has finished")
 	tryTakeOption        = parse.Flag("", holdcmd.TryOption.Long, "do not wait; exit 1 if there is no job")
 
 	itemDataOption = parse.Setting("", "if-data", "DATA", "only if the job has this data")
@@ -37,7 +41,10 @@ var (
 	zoneOption      = parse.Setting("", "zone", "ZONE", "time zone, such as Europe/Berlin (default UTC)")
 	runMissedOption = parse.Flag("", "run-missed", "add a job for every missed time instead of the latest")
 
-	consumerOptions = []parse.Option{retryAfterOption, maxAttemptsOption, failedQueueOption, failStatusOption, postponeStatusOption, holdcmd.SessionOption}
+	consumerOptions = []parse.Option{
+		retryAfterOption, maxAttemptsOption, failedQueueOption, failStatusOption, postponeStatusOption,
+		resultOption, keepResultOption, holdcmd.SessionOption,
+	}
 )
 
 func QueueVerb() *command.Verb {
@@ -65,7 +72,7 @@ func QueueVerb() *command.Verb {
 		}, {
 			Syntax: parse.Syntax{
 				Name: "work", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1, Program: true,
-				Options: append([]parse.Option{concurrencyOption, stopTimeoutOption}, consumerOptions...),
+				Options: append([]parse.Option{concurrencyOption, jobTimeoutOption, stopTimeoutOption}, consumerOptions...),
 			},
 			Summary: "run a program for each job until interrupted",
 			Details: `PROGRAM gets the job's data on standard input, its ID in COXSWAIN_ITEM, and COXSWAIN_ATTEMPT,
@@ -91,6 +98,18 @@ status.
   cox queue take thumbnails --wait 1m -- ./resize`,
 			Run: onQueue(takeItem),
 		}, {
+			Syntax:  parse.Syntax{Name: "progress", Args: "DATA", ArgsMin: 1, ArgsMax: 1},
+			Summary: "report progress from the program of work or take",
+			Run:     reportProgress,
+		}, {
+			Syntax:  parse.Syntax{Name: "job", Args: "NAME ID", ArgsMin: 2, ArgsMax: 2, Paths: 1, Options: []parse.Option{awaitOption}},
+			Summary: "show a job's state, errors, progress and result",
+			Details: `A job that has left the queue is unknown, unless it was aborted or its worker has stored a result.
+The exit status is then 1.
+
+  cox queue job thumbnails 500-0000000007 --wait`,
+			Run: onQueue(showJob), ReadOnly: command.Always,
+		}, {
 			Syntax:  parse.Syntax{Name: "items", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
 			Summary: "list the jobs by priority and age",
 			Run:     onQueue(listItems), ReadOnly: command.Always,
@@ -112,6 +131,10 @@ status.
 			},
 			Summary: "remove a job that is not claimed",
 			Run:     onQueue(cancelItem),
+		}, {
+			Syntax:  parse.Syntax{Name: "abort", Args: "NAME ID", ArgsMin: 2, ArgsMax: 2, Paths: 1},
+			Summary: "remove a job, and stop it if it is running",
+			Run:     onQueue(abortJob),
 		}, {
 			Syntax: parse.Syntax{
 				Name: "move", Args: "NAME ID|--all --to NAME", ArgsMin: 1, ArgsMax: 2, Paths: 1,
@@ -224,26 +247,18 @@ func putItem(c *command.Call, path string) error {
 	if err := cmp.Or(priorityErr, delayErr, keepErr); err != nil {
 		return err
 	}
-	options := []recipes.PutOption{priority}
+	var queued QueuedRecord
+	options := []recipes.PutOption{priority, recipes.Existed(&queued.Existed)}
 	if c.Has(jobKeyOption.Long) {
 		options = append(options, recipes.Key(c.Values[jobKeyOption.Long], keep))
 	} else if hasKeep {
 		return c.Misuse("--keep needs --key")
 	}
-	cl, err := c.Client()
-	if err != nil {
-		return err
-	}
 	return withQueue(c, path, func(q *recipes.Queue, ctx context.Context) error {
-		ops, err := q.PutAfterOps("", delay, data, options...)
-		if err != nil {
+		if queued.Path, err = q.PutAfter(ctx, delay, data, options...); err != nil {
 			return err
 		}
-		results, err := cl.Multi(ctx, ops...)
-		if err != nil {
-			return err
-		}
-		return c.Print(&QueuedRecord{results[0].Path, results[0].Existed})
+		return c.Print(&queued)
 	})
 }
 

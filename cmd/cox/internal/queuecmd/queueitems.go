@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
+	"iter"
 	"slices"
 	"strconv"
 	"time"
@@ -44,11 +44,13 @@ type FailureRecord struct {
 	Error   string `json:"error"`   // the error text
 }
 
-// queueItems returns a snapshot of a queue's items, sorted by priority and age. If some items are
+// queueItems returns the items that list yields, sorted by priority and age. If some items are
 // unreadable, it returns the readable ones along with [client.ErrNoAuth].
-func queueItems(c *command.Call, path string) (items []recipes.ItemInfo, _ error) {
+func queueItems(
+	c *command.Call, path string, list func(*recipes.Queue, context.Context) iter.Seq2[recipes.ItemInfo, error],
+) (items []recipes.ItemInfo, _ error) {
 	err := withQueue(c, path, func(q *recipes.Queue, ctx context.Context) error {
-		for item, err := range q.Items(ctx) {
+		for item, err := range list(q, ctx) {
 			if err != nil {
 				return err
 			}
@@ -66,7 +68,7 @@ func queueItems(c *command.Call, path string) (items []recipes.ItemInfo, _ error
 }
 
 func listItems(c *command.Call, queue string) error {
-	items, listErr := queueItems(c, queue)
+	items, listErr := queueItems(c, queue, (*recipes.Queue).Items)
 	return cmp.Or(printItems(c, queue, items, []string{"id", "state", "attempts", "added", "data"}, func(r *ListedItemRecord) []string {
 		return []string{string(r.State), strconv.FormatInt(r.Attempts, 10), time.UnixMilli(r.AddedMS).Format(time.DateTime), preview(r.data)}
 	}), listErr)
@@ -74,7 +76,7 @@ func listItems(c *command.Call, queue string) error {
 
 // listFailed lists the items that requeue accepts.
 func listFailed(c *command.Call, queue string) error {
-	items, listErr := failedItems(c, queue)
+	items, listErr := queueItems(c, queue, (*recipes.Queue).Failed)
 	return cmp.Or(printItems(c, queue, items, []string{"id", "failed", "data", "last error"}, func(r *ListedItemRecord) []string {
 		if len(r.Errors) == 0 {
 			return []string{"-", preview(r.data), "-"}
@@ -82,12 +84,6 @@ func listFailed(c *command.Call, queue string) error {
 		last := r.Errors[len(r.Errors)-1]
 		return []string{time.UnixMilli(last.TimeMS).Format(time.DateTime), preview(r.data), preview([]byte(last.Error))}
 	}), listErr)
-}
-
-// failedItems returns the items that have failed in queue, or in a queue whose failed queue it is.
-func failedItems(c *command.Call, queue string) ([]recipes.ItemInfo, error) {
-	items, err := queueItems(c, queue)
-	return slices.DeleteFunc(items, func(i recipes.ItemInfo) bool { return !canRequeue(i) }), err
 }
 
 func canRequeue(i recipes.ItemInfo) bool { return queueitem.HasFailed(i.Path) }
@@ -105,8 +101,6 @@ func printItems(c *command.Call, queue string, items []recipes.ItemInfo, heading
 			case r == nil:
 			case c.Out.JSON:
 				err = c.Out.PrintJSON(r)
-			case r.Origin == queue:
-				rows = append(rows, append([]string{path.Base(r.ID)}, cells(r)...))
 			default:
 				rows = append(rows, append([]string{r.ID}, cells(r)...))
 			}
@@ -122,15 +116,19 @@ func printItems(c *command.Call, queue string, items []recipes.ItemInfo, heading
 func newListedItemRecord(item recipes.ItemInfo, data []byte, failures []recipes.Failure) *ListedItemRecord {
 	r := &ListedItemRecord{
 		ID: item.ID(), Path: item.Path, State: item.State, Priority: item.Priority, Attempts: item.Attempts, AddedMS: item.Stat.CtimeMS,
-		DataJSON: render.NewDataJSON(data), Origin: item.Origin(), data: data,
+		DataJSON: render.NewDataJSON(data), Origin: item.Origin(), Errors: failureRecords(failures), data: data,
 	}
 	if item.State == recipes.ItemDelayed {
 		r.DueMS = item.Due.UnixMilli()
 	}
-	for _, f := range failures {
-		r.Errors = append(r.Errors, FailureRecord{f.Attempt, f.Time.UnixMilli(), f.Error})
-	}
 	return r
+}
+
+func failureRecords(failures []recipes.Failure) (records []FailureRecord) {
+	for _, f := range failures {
+		records = append(records, FailureRecord{f.Attempt, f.Time.UnixMilli(), f.Error})
+	}
+	return records
 }
 
 // preview returns the start of data as a quoted string that fits on one line.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
@@ -39,6 +40,10 @@ func selectsAll(c *command.Call) (bool, error) {
 func requeueItems(c *command.Call, from string) error {
 	requeue := func(id string) error {
 		return withQueue(c, from, func(q *recipes.Queue, ctx context.Context) error {
+			if !strings.Contains(id, "/") {
+				job, _ := q.Job(ctx, id) // Requeue reports the errors that matter
+				id = cmp.Or(job.ID, id)
+			}
 			if err := q.Requeue(ctx, id); err != nil {
 				return err
 			}
@@ -51,7 +56,7 @@ func requeueItems(c *command.Call, from string) error {
 	case !all:
 		return requeue(c.Args[1])
 	}
-	items, listErr := queueItems(c, from)
+	items, listErr := queueItems(c, from, (*recipes.Queue).Items)
 	var failed []recipes.ItemInfo
 	var skipped int64
 	for _, item := range items {
@@ -103,7 +108,7 @@ func moveItems(c *command.Call, from string) error {
 	if !all {
 		return move(c.Args[1])
 	}
-	items, listErr := queueItems(c, from)
+	items, listErr := queueItems(c, from, (*recipes.Queue).Items)
 	unfailed := slices.DeleteFunc(slices.Clone(items), func(i recipes.ItemInfo) bool { return i.State == recipes.ItemFailed })
 	if err := checkOneSource(unfailed); err != nil {
 		return err

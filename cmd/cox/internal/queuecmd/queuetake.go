@@ -1,7 +1,6 @@
 package queuecmd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -35,8 +34,9 @@ func (r *ItemRecord) PrintText(o *render.Output) {
 }
 
 func takeItem(c *command.Call, path string) error {
-	policy, err := parseFailurePolicy(c, path)
-	if err != nil {
+	policy, policyErr := parseFailurePolicy(c, path)
+	result, resultErr := parseResultPolicy(c)
+	if err := cmp.Or(policyErr, resultErr); err != nil {
 		return err
 	}
 	ctx, cancel, err := holdcmd.WaitContext(c)
@@ -67,7 +67,7 @@ func takeItem(c *command.Call, path string) error {
 		}
 		if policy.MaxAttempts == 0 || item.Attempt() <= int64(policy.MaxAttempts) {
 			c.SetAsks(false)
-			return processItem(c, cl, item, program, policy)
+			return processItem(c, cl, item, program, policy, result)
 		}
 		if err := endItem(c, item, func(ctx context.Context) error { return putBack(c, ctx, item, nil, policy) }); err != nil {
 			c.SetAsks(false)
@@ -76,14 +76,15 @@ func takeItem(c *command.Call, path string) error {
 	}
 }
 
-func processItem(c *command.Call, cl *client.Client, item *recipes.Delivery, program *run.Program, policy failurePolicy) (err error) {
+func processItem(c *command.Call, cl *client.Client, item *recipes.Delivery, program *run.Program, policy failurePolicy, result resultPolicy) (err error) {
+	var output *resultBuffer
 	var exit run.Exit
 	var cause error // why the item was not processed
 	if program == nil {
 		err = c.Print(&ItemRecord{item.ItemPath(), item.Attempt(), render.NewDataJSON(item.Data()), item.ID(), item.Data()})
 		cause = err
 	} else {
-		program.Stdin = bytes.NewReader(item.Data())
+		program, output = result.prepare(*program, item)
 		c.Watches().Flush()
 		exit, err = c.RunSession(cl).Hold(item.ItemPath(), item.Hold).Run(c.Ctx, program, jobVariables(item))
 		cause = cmp.Or(err, programError(c, exit))
@@ -96,8 +97,16 @@ func processItem(c *command.Call, cl *client.Client, item *recipes.Delivery, pro
 	}
 	endErr := endItem(c, item, func(ctx context.Context) error {
 		if cause == nil && !exit.Interrupted {
-			if _, err := item.Ack(ctx); err != nil {
-				return fmt.Errorf("%s was processed, but may be delivered again: %w", item.ItemPath(), err)
+			var err error
+			if result.stores {
+				_, err = item.Finish(ctx, output.data, result.keep)
+			} else {
+				_, err = item.Ack(ctx)
+			}
+			if errors.Is(err, client.ErrTooLarge) {
+				return cmp.Or(putBack(c, ctx, item, err, policy), err)
+			} else if err != nil {
+				return fmt.Errorf("%s was processed, but may be delivered again: %w", item.ID(), err)
 			}
 			return nil
 		}

@@ -1,7 +1,6 @@
 package queuecmd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -22,13 +21,15 @@ func work(c *command.Call, path string) error {
 	policy, policyErr := parseFailurePolicy(c, path)
 	concurrency, concurrencyErr := c.Number(concurrencyOption.Long, programsMax, 1)
 	stopTimeout, _, stopErr := c.Duration(stopTimeoutOption.Long)
-	switch err := cmp.Or(policyErr, concurrencyErr, stopErr); {
+	timeout, _, timeoutErr := c.Duration(jobTimeoutOption.Long)
+	result, resultErr := parseResultPolicy(c)
+	switch err := cmp.Or(policyErr, concurrencyErr, stopErr, timeoutErr, resultErr); {
 	case err != nil:
 		return err
 	case c.Program == nil:
 		return c.Misuse("queue work needs a program after --")
 	}
-	policy.Concurrency, policy.StopTimeout = concurrency, stopTimeout
+	policy.Concurrency, policy.StopTimeout, policy.Timeout = concurrency, stopTimeout, timeout
 	c.RenewSession()
 	cl, program, err := holdcmd.Holder(c, c.Ctx)
 	if err != nil {
@@ -45,9 +46,8 @@ func work(c *command.Call, path string) error {
 	err = recipes.NewQueue(cl, path).Consume(taking, func(ctx context.Context, job *recipes.Delivery) error {
 		running.RLock()
 		defer running.RUnlock()
-		own := *program
-		own.Stdin = bytes.NewReader(job.Data())
-		exit, err := c.RunSession(cl).HoldJob(job).Run(ctx, &own, jobVariables(job))
+		own, output := result.prepare(*program, job)
+		exit, err := c.RunSession(cl).HoldJob(job).Run(ctx, own, jobVariables(job))
 		if _, unstartable := errors.AsType[*run.StartError](err); unstartable {
 			stop(err) // every job would fail
 			return job.Postpone(ctx, 0)
@@ -58,7 +58,10 @@ func work(c *command.Call, path string) error {
 		if ended, err := endByStatus(c, ctx, job, exit, policy); ended {
 			return err
 		}
-		return programError(c, exit)
+		if exit.Err == nil && result.stores {
+			_, err = job.Finish(ctx, output.data, result.keep)
+		}
+		return cmp.Or(err, programError(c, exit))
 	}, policy.WorkerOptions)
 	if cause, ok := errors.AsType[*run.StartError](context.Cause(taking)); ok {
 		return cause

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"runtime"
@@ -26,7 +27,7 @@ type process struct {
 func (p *Program) start(variables []string) (*process, error) {
 	cmd := exec.Command(p.path, p.Args[1:]...)
 	cmd.Env = p.environment(variables...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = p.Stdin, p.Out.Stdout, p.Out.Stderr
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = p.Stdin, cmp.Or(p.Stdout, p.Out.Stdout), p.Out.Stderr
 	cmd.WaitDelay = programEndMax
 	r := &process{program: p, cmd: cmd, done: make(chan error, 1), stopped: make(chan os.Signal, 1)}
 	r.terminal, r.hasTerminal = openTerminal(p.Stdin)

@@ -16,6 +16,7 @@ import (
 type Program struct {
 	Args    []string  // its name, then its arguments
 	Stdin   io.Reader // nil for no input
+	Stdout  io.Writer // nil for that of Out
 	Servers string    // value of COXSWAIN_SERVERS for the program
 	// TLS holds environment entries for TLS and login, such as COX_CA=FILE and COX_USER=NAME.
 	TLS []string
