@@ -157,6 +157,8 @@
 //	4  if absent          if a node of any kind exists, change nothing and report that in the
 //	                      result; cannot be combined with a sequential mode
 //	8  keyed              the node is a queue item with a de-duplication key (feature level 16)
+//	16 result             store a result of the queue item at path; needs mode 5, and cannot be
+//	                      combined with other flags (feature level 17)
 //
 // Since feature level 16, provisional creates containers in place of persistent nodes, both for the
 // node and for its missing parents. Each becomes permanent once its data or ACL is set. Lower levels
@@ -230,6 +232,10 @@
 // A keyed Create stores the item's name in the TTL node QUEUE/.keys/KEY, with the key in hexadecimal.
 // If that node exists, the Create changes nothing, and its result has the earlier item's path and
 // reports that it existed. The transaction's Creates of the item's children are then skipped too.
+//
+// A result Create replaces the TTL node QUEUE/.results/NAME, where NAME is the item's original name.
+// The node gets the item's ACL. Its data is the number of children that the item has had, a space,
+// the item's current name, a newline, and the request's data.
 //
 // Incr adds delta to the decimal integer stored in a node and returns the sum. Empty data counts as
 // 0. Non-numeric data fails with NotNumber, and a sum that does not fit in 64 bits with Overflow.

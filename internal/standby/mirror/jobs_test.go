@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -30,13 +31,15 @@ import (
 var jobSeeds = flag.Uint64("jobs.seeds", 1, "number of seeds for TestJobsSurviveKillsAndAPromotion")
 
 // A job's data is its name. A job of the queue "counted" or of a schedule increments doneRoot/NAME
-// when it is acknowledged. The worker acknowledges those of "batched" by itself.
+// and stores its result in resultRoot/NAME when it finishes. The worker acknowledges those of "batched"
+// by itself.
 const (
 	queuesRoot   = root + "/queues"
 	countedQueue = queuesRoot + "/counted" // its jobs fail in place
 	batchedQueue = queuesRoot + "/batched" // its jobs move to failedQueue
 	failedQueue  = queuesRoot + "/failed"
 	doneRoot     = root + "/done"
+	resultRoot   = root + "/results"
 )
 
 // A jobLedger records what producers and handlers have seen in both clusters.
@@ -82,11 +85,22 @@ type jobSite struct {
 	workers [3]func(kill bool)
 
 	stored []string // names of the jobs that the cluster has confirmed; guarded by mu
+
+	// These are also guarded by mu.
+	counted []countedJob
+	aborted map[string]bool // by name; false if the outcome is unknown
+	squeeze int             // incremented before and after each full quota
+}
+
+// A countedJob is a job of countedQueue that its producer no longer adds.
+type countedJob struct {
+	name, id string
+	squeeze  int // the site's value before the job was added
 }
 
 func newJobSite(l *jobLedger, servers int) *jobSite {
 	cluster := servertest.StartVirtual(l.T, servers)
-	return &jobSite{jobLedger: l, cluster: cluster, c: cluster.Client(l.T, func(c *client.Config) { c.Renew = true })}
+	return &jobSite{jobLedger: l, aborted: map[string]bool{}, cluster: cluster, c: cluster.Client(l.T, func(c *client.Config) { c.Renew = true })}
 }
 
 func (s *jobSite) handle(ctx context.Context, job *recipes.Delivery) error {
@@ -95,6 +109,10 @@ func (s *jobSite) handle(ctx context.Context, job *recipes.Delivery) error {
 		name = fmt.Sprint(name, job.Due().Unix())
 	}
 	s.identify(name, job.ID())
+	token := []byte(fmt.Sprint(name, " ", job.Attempt(), " ", job.Fence()))
+	if job.Origin() == countedQueue {
+		_ = job.Progress(ctx, token) // the next call gets the same error
+	}
 	if err := sleep.For(ctx, time.Duration(s.intN(600))*time.Millisecond); err != nil {
 		return err
 	}
@@ -110,9 +128,15 @@ func (s *jobSite) handle(ctx context.Context, job *recipes.Delivery) error {
 		err := job.Postpone(ctx, time.Second)
 		s.note("postpone", err)
 		return err
+	case fate == 5:
+		if <-ctx.Done(); ctx.Err() == context.DeadlineExceeded {
+			s.note("timeout", nil)
+		}
+		return nil // this must not acknowledge the job
 	}
 	if job.Origin() == countedQueue {
-		_, err := job.Ack(ctx, client.IncrOp(doneRoot+"/"+name, 1, client.OrCreate()))
+		_, err := job.Finish(ctx, token, time.Hour,
+			client.IncrOp(doneRoot+"/"+name, 1, client.OrCreate()), client.CreateOp(resultRoot+"/"+name, token, client.IfAbsent()))
 		return err
 	}
 	s.mu.Lock()
@@ -140,7 +164,10 @@ func (s *jobSite) startWorker() (stop func(kill bool)) {
 	ctx, cancel := context.WithCancel(alive)
 	var running sync.WaitGroup
 	for path, failed := range map[string]string{countedQueue: "", batchedQueue: failedQueue} {
-		options := recipes.WorkerOptions{Concurrency: 4, MaxAttempts: 3, FailedQueue: failed, RetryDelay: 200 * time.Millisecond, StopTimeout: 100 * time.Millisecond}
+		options := recipes.WorkerOptions{
+			Concurrency: 4, MaxAttempts: 3, FailedQueue: failed, RetryDelay: 200 * time.Millisecond,
+			Timeout: time.Second, StopTimeout: 100 * time.Millisecond,
+		}
 		running.Go(func() {
 			if err := recipes.NewQueue(c, path).Consume(ctx, s.handle, options); err != nil {
 				s.Errorf("a worker has ended: %v", err)
@@ -166,6 +193,7 @@ func (s *jobSite) produce(ctx context.Context, prefix string) {
 	for n := 0; sleep.For(ctx, 200*time.Millisecond) == nil; n++ {
 		queue := []string{countedQueue, batchedQueue}[n%2]
 		name, delay := fmt.Sprint(prefix, "-", queue[len(queuesRoot)+1:], n), time.Duration(s.intN(4)/3)*time.Second
+		squeeze := s.squeezeBy(0)
 		for confirmed := 0; confirmed < 2; {
 			id, err := recipes.NewQueue(s.c, queue).PutAfter(s.Context(), delay, []byte(name), recipes.Key(name, time.Hour), recipes.Priority(s.intN(3)))
 			if errors.Is(err, client.ErrQuotaExceeded) {
@@ -179,9 +207,71 @@ func (s *jobSite) produce(ctx context.Context, prefix string) {
 			s.identify(name, id)
 			s.mu.Lock()
 			s.stored = append(s.stored, name)
+			if confirmed == 2 && queue == countedQueue {
+				s.counted = append(s.counted, countedJob{name, id, squeeze})
+			}
 			s.mu.Unlock()
 		}
 	}
+}
+
+func (s *jobSite) squeezeBy(n int) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.squeeze += n
+	return s.squeeze
+}
+
+// inspect looks up recent jobs, and aborts some of them.
+func (s *jobSite) inspect(ctx context.Context) {
+	for sleep.For(ctx, 30*time.Millisecond) == nil {
+		s.mu.Lock()
+		recent := s.counted[max(len(s.counted)-10, 0):]
+		s.mu.Unlock()
+		if len(recent) == 0 {
+			continue
+		}
+		j := recent[s.intN(len(recent))]
+		if job := s.lookUp(j); job.Path == "" || s.intN(15) > 0 {
+			continue
+		}
+		err := recipes.NewQueue(s.c, countedQueue).Abort(s.Context(), j.id)
+		s.note("abort", err)
+		s.mu.Lock()
+		s.aborted[j.name] = err == nil
+		s.mu.Unlock()
+	}
+}
+
+// lookUp checks a job's state against what its handlers have committed. It returns the zero Job if a
+// request fails.
+func (s *jobSite) lookUp(j countedJob) recipes.Job {
+	job, err := recipes.NewQueue(s.c, countedQueue).Job(s.Context(), []string{j.id, path.Base(j.id)}[s.intN(2)])
+	committed, readErr := s.c.Get(s.Context(), resultRoot+"/"+j.name)
+	if err != nil || readErr != nil && !errors.Is(readErr, client.ErrNoNode) {
+		return recipes.Job{}
+	}
+	mayBeEvicted := j.squeeze%2 == 1 || j.squeeze != s.squeezeBy(0)
+	s.mu.Lock()
+	aborted, mayBeAborted := s.aborted[j.name]
+	s.mu.Unlock()
+	var ok bool
+	switch finished := readErr == nil; job.State {
+	case recipes.ItemFinished:
+		s.note("result", nil)
+		ok = finished && !aborted && (string(job.Result) == string(committed.Data) || job.ResultDropped && mayBeEvicted) &&
+			strings.HasPrefix(string(committed.Data), fmt.Sprint(j.name, " ", job.Attempts, " "))
+	case recipes.ItemCanceled:
+		ok = mayBeAborted && !finished
+	case recipes.ItemUnknown:
+		ok = mayBeEvicted && (finished || mayBeAborted)
+	default:
+		ok = !aborted && (job.Progress == nil || strings.HasPrefix(string(job.Progress), fmt.Sprint(j.name, " ", job.Attempts, " ")))
+	}
+	if !ok || job.ID != j.id {
+		s.Errorf("%s is %+v; it was aborted: %t, and has committed %q", j.name, job, aborted, committed.Data)
+	}
+	return job
 }
 
 // requeue requeues the failed jobs, and returns the IDs of all jobs. An error leaves them incomplete.
@@ -224,6 +314,7 @@ func (s *jobSite) work(prefix string, rounds int, halfway func()) {
 	defer producing.Wait()
 	defer stop()
 	producing.Go(func() { s.produce(ctx, prefix) })
+	producing.Go(func() { s.inspect(ctx) })
 	pause := func() { time.Sleep(time.Duration(500+s.intN(2000)) * time.Millisecond) } // virtual
 	replaceWorker := func(kill bool) {
 		i := s.intN(len(s.workers))
@@ -249,6 +340,8 @@ func (s *jobSite) work(prefix string, rounds int, halfway func()) {
 		func() { killServers(s.cluster.Leader()) },
 		func() { killServers([]int{0, 1, 2}[:s.cluster.Len()]...) },
 		func() {
+			s.squeezeBy(1)
+			defer s.squeezeBy(1)
 			s.setQuota(10)
 			pause()
 			s.workers[0](true)
@@ -311,8 +404,16 @@ func (s *jobSite) drain() {
 		}
 	}
 	for _, name := range s.stored {
-		if !done[name] && !s.succeeded[name] {
+		switch aborted, mayBeAborted := s.aborted[name]; {
+		case aborted && done[name]:
+			s.Errorf("%s has finished although it was aborted", name)
+		case !done[name] && !s.succeeded[name] && !mayBeAborted:
 			s.Errorf("%s was lost", name)
+		}
+	}
+	for _, j := range s.counted {
+		if job := s.lookUp(j); job.Path != "" || job.State == "" {
+			s.Errorf("in the end, %s is %+v", j.name, job)
 		}
 	}
 	if first, last := runs[0], runs[len(runs)-1]; int64(len(runs)) != (last-first)/2+1 || first > s.began.Unix()+2 || last < end.Unix()-2 {
@@ -334,17 +435,24 @@ func TestJobsSurviveKillsAndAPromotion(t *testing.T) {
 				source, target := newJobSite(l, 3), newJobSite(l, 1)
 				create(t, source.c, queuesRoot, client.Parents())
 				create(t, source.c, doneRoot)
+				create(t, source.c, resultRoot)
 				source.schedule()
 				l.began = time.Now()
 				mirror := start(t, sideOf(configOf(source.cluster)), sideOf(configOf(target.cluster)))
 				source.work("source", 2, func() {
 					l.mu.Lock()
-					target.stored = slices.Clone(source.stored)
+					target.stored, target.counted = slices.Clone(source.stored), slices.Clone(source.counted)
+					target.aborted, target.squeeze = maps.Clone(source.aborted), source.squeeze
 					l.mu.Unlock()
 					awaitNode(t, target.c, create(t, source.c, root+"/copied"), true)
 					_ = mirror.stop() // it was canceled
 				})
 				source.drain()
+				for name := range source.aborted { // the mirror may have copied a later abort
+					if _, known := target.aborted[name]; !known {
+						target.aborted[name] = false
+					}
+				}
 				if _, err := recipes.NewQueue(target.c, countedQueue).TryTake(t.Context()); err == nil {
 					t.Fatal("the standby has delivered a job")
 				}
@@ -359,7 +467,7 @@ func TestJobsSurviveKillsAndAPromotion(t *testing.T) {
 				must(t, err)
 				target.work("target", 1, func() {})
 				target.drain()
-				if t.Log(l.events); len(l.events) != 6 {
+				if t.Log(l.events); len(l.events) != 9 {
 					t.Error("a feature was not used")
 				}
 			})

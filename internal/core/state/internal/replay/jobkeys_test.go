@@ -38,3 +38,24 @@ func jobRecords(r *run) {
 		}
 	}
 }
+
+// jobResults stores results and errors below a quota, also for nodes that only resemble items.
+func jobResults(r *run) {
+	const createResult = 16 // release 0.11.0, which recorded level 16, has no name for this flag
+	r.setQuota("/q", "nodes 16 hard")
+	for range 600 {
+		name := fmt.Sprintf("500-%010d", r.random.IntN(8))
+		item := mostly(r, "/q/items/"+name, "/q/items/~failed."+name+"-retry-0000000001.job", "/q/items/other", "/q/"+name)
+		result := withFlags(expiring(item, "finished\nok"), mostly[znode.CreateFlags](r, createResult, createResult|znode.CreateIfAbsent, createResult|32))
+		record := withFlags(expiring("/q/"+pick(r, ".errors", ".results")+"/"+name, "error"), znode.CreateContainers)
+		put := withFlags(create(item, "job"), znode.CreateContainers)
+		if r.oneIn(3) {
+			r.guest.do(result, pick(r, removeTree(item), check("/"), check("/absent")))
+		} else {
+			r.guest.do(pick(r, put, put, record, ephemeral(item+"/claim", ""), removeTree(item), withFlags(create(item, ""), createResult)))
+		}
+		if r.oneIn(40) {
+			r.restart()
+		}
+	}
+}

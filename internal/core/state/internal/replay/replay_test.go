@@ -35,6 +35,7 @@ var scenarios = []struct {
 	{"numbers", numbers, since(5)},
 	{"queues", queues, since(13)},
 	{"job-keys", jobKeys, since(16)},
+	{"job-results", jobResults, since(16)},
 	{"job-records", jobRecords, since(16)},
 	{"raises", raises, since(16)},
 	{"buckets", buckets, since(13)},
