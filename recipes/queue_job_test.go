@@ -255,16 +255,21 @@ func TestResultsNeverEvictErrors(t *testing.T) {
 	}
 }
 
+func addResults(t *testing.T, c *client.Client, queue string, thousands int) {
+	for batch := range thousands {
+		var ops []client.Op
+		for i := range 1000 {
+			record := fmt.Sprintf("%s/.results/500-%010d", queue, batch*1000+i)
+			ops = append(ops, client.CreateOp(record, nil, client.TTL(time.Hour), client.ContainerParents()))
+		}
+		must(t, errorOf(c.Multi(within(t), ops...)))
+	}
+}
+
 func TestResultsHideNoLeaseAndKeepNoQueueListed(t *testing.T) {
 	onVirtualServer(t, func(t *testing.T) {
 		c := view(t, tree(t))
-		for batch := range 11 { // more than a search may examine
-			var ops []client.Op
-			for i := range 1000 {
-				ops = append(ops, client.CreateOp(fmt.Sprintf("/q/.results/500-%010d", batch*1000+i), nil, client.TTL(time.Hour), client.ContainerParents()))
-			}
-			must(t, errorOf(c.Multi(within(t), ops...)))
-		}
+		addResults(t, c, "/q", 11) // more than a search may examine
 		must(t, errorOf(c.Multi(within(t), client.CreateOp("/z", nil, client.TTL(time.Hour)))))
 		all, err := recipes.ExplainTree(within(t), c, "/")
 		if err != nil || len(all) != 1 || all[0].Path != "/z" {
@@ -339,6 +344,45 @@ func TestPlainWorkerPaysNothingForResults(t *testing.T) {
 		if names, _, err := c.Children(within(t), "/q"); err != nil || slices.Contains(names, ".results") {
 			t.Errorf("the queue has the nodes %q: %v", names, err)
 		}
+	})
+}
+
+func TestLenCountsTheSmallerSide(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1)
+		c := cluster.Client(t)
+		for i, n := range []struct{ waiting, failed, reads int }{{900, 3, 1}, {0, 900, 2}, {15, 900, 2}, {16, 900, 4}, {900, 900, 5}} {
+			queue := fmt.Sprint("/q", i)
+			q := recipes.NewQueue(c, queue)
+			fillQueue(t, c, q, n.waiting)
+			var ops []client.Op
+			for j := range n.failed {
+				ops = append(ops, client.CreateOp(fmt.Sprintf("%s/items/~failed.500-%010d-retry-0000000001.job", queue, j), nil, client.Parents()))
+			}
+			must(t, errorOf(c.Multi(within(t), ops...)))
+			before := requestsServed(cluster.Server(0), "children")
+			length, err := q.Len(within(t))
+			if reads := requestsServed(cluster.Server(0), "children") - before; err != nil || length != int64(n.waiting) || reads != n.reads {
+				t.Errorf("%+v: the length is %d after %d reads: %v", n, length, reads, err)
+			}
+			awaitFailed(t, q, n.failed)
+		}
+	})
+}
+
+// A lowered quota can leave more results than one write may evict.
+func TestErrorsOutlastResultsUnderALoweredQuota(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		team := newLimitedTeam(t, 1)
+		c := team.member()
+		q := recipes.NewQueue(c, teamRoot+"/a")
+		failed := addJob(t, q, 0)
+		must(t, take(t, q, "job").Fail(within(t), errors.New("bad")))
+		addResults(t, team.root, teamRoot+"/m", 5)
+		team.limit(admin.NamespaceSpec{Nodes: 100})
+		must(t, acquire(t, recipes.NewLock(c, teamRoot+"/l")).Release(within(t)))
+		addJob(t, q, 0)
+		wantJob(t, q, failed, "failed 1 error=bad")
 	})
 }
 

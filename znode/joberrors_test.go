@@ -46,3 +46,48 @@ func TestCancelDeletesAKeyAfterARestart(t *testing.T) {
 		t.Errorf("%d keys are left", left)
 	}
 }
+
+// addRecords creates n error records or results below path.
+func addRecords(t *testing.T, tree *Tree, path string, n int) {
+	for i := range n {
+		mustApply(t, tree, Txn{Zxid: 1}, Op{
+			Kind: OpCreate, Path: fmt.Sprintf("%s/500-%010d", path, i), Data: make([]byte, 1000),
+			Mode: ModePersistentTTL, TTLMS: 1000, Flags: CreateContainers,
+		})
+	}
+}
+
+func TestResultsGiveWayBeforeErrorsInAFullCluster(t *testing.T) {
+	const item = "/z/items/500-0000000009"
+	data := func(n int) Op { return Op{Kind: OpCreate, Path: "/data", Data: make([]byte, n)} }
+	result := func(n int) Op {
+		return Op{Kind: OpCreate, Path: item, Data: make([]byte, n), Mode: ModePersistentTTL, TTLMS: 1000, Flags: CreateResult}
+	}
+	for _, c := range []struct {
+		level           feature.Level
+		op              Op
+		code            Code
+		errors, results int
+	}{
+		{16, data(500), 0, 3, 2},
+		{16, result(500), CodeUnimplemented, 4, 2},
+		{17, data(500), 0, 4, 1},
+		{17, data(3500), 0, 3, 0},
+		{17, result(500), 0, 4, 2},
+		{17, result(3500), CodeNoSpace, 4, 2},
+	} {
+		tree := NewTree()
+		addRecords(t, tree, "/a/.errors", 4)
+		addRecords(t, tree, "/z/.results", 2)
+		mustApply(t, tree, Txn{Zxid: 1}, Op{Kind: OpCreate, Path: item, Flags: CreateContainers})
+		tree = reload(t, tree)
+		var code Code
+		if _, _, err := tree.Apply(Txn{Zxid: 2, Rules: c.level.Rules(), Full: true}, []Op{c.op}, nil, nil); err != nil {
+			code = err.Code
+		}
+		if errors, results := tree.errorRecords.paths.Len(), tree.results.paths.Len(); code != c.code || errors != c.errors || results != c.results {
+			t.Errorf("level %d, %d bytes for %s: %v, with %d errors and %d results left", c.level, len(c.op.Data), c.op.Path, code, errors, results)
+		}
+		checkTree(t, tree)
+	}
+}
