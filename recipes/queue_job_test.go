@@ -318,7 +318,7 @@ func TestWorkerStopsIfAHandlerIgnoresItsTimeout(t *testing.T) {
 	})
 }
 
-// Release 0.11.0 needs one read and one write per job, and a few reads for tickets and schedules.
+// Release 0.11.0 needs 846 requests and 401 commits. A few of its reads depend on timing.
 func TestPlainWorkerPaysNothingForResults(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const jobs = 400
@@ -338,7 +338,7 @@ func TestPlainWorkerPaysNothingForResults(t *testing.T) {
 		stop()
 		awaitLen(t, q, 0)
 		requests, commits = requests-requestsBefore, commits-commitsBefore
-		if requests > jobs*9/4 || commits > jobs+1 {
+		if requests > 860 || commits > jobs+1 {
 			t.Errorf("%d jobs took %d requests and %d commits", jobs, requests, commits)
 		}
 		if names, _, err := c.Children(within(t), "/q"); err != nil || slices.Contains(names, ".results") {
