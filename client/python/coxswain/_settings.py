@@ -14,6 +14,7 @@ from urllib.parse import urlsplit
 
 from ._state import log
 
+FILE_BYTES_MAX = 16 << 20
 NATIVE_PORT, HTTP_PORT = 7181, 7184
 
 File = str | os.PathLike[str]
@@ -248,8 +249,17 @@ class Settings:
         return None
 
 
+def _read_bytes(file: File) -> bytes:
+    """Limit the size, so that naming a backup or a device by mistake does not exhaust the memory."""
+    with Path(file).open("rb") as source:
+        content = source.read(FILE_BYTES_MAX + 1)
+    if len(content) > FILE_BYTES_MAX:
+        raise ValueError(f"{file}: larger than 16 MiB; check that this is the right file")
+    return content
+
+
 def _read_text(file: File, errors: str = "strict") -> str:
-    content = Path(file).read_bytes()
+    content = _read_bytes(file)
     utf16 = content[:2] in (b"\xff\xfe", b"\xfe\xff")
     return re.sub(r"\r\n?", "\n", content.decode("utf-16" if utf16 else "utf-8-sig", errors))
 
@@ -269,7 +279,7 @@ def _openssl_path(file: File, text: str | None) -> Iterator[File]:
     the converted key off the disk. Without /dev/fd, as on Windows, OpenSSL gets the file as it is.
     """
     content = (text or "").encode()
-    if os.name != "posix" or (os.path.isfile(file) and Path(file).read_bytes() == content):
+    if os.name != "posix" or (os.path.isfile(file) and _read_bytes(file) == content):
         yield file
         return
     reader, writer = os.pipe()

@@ -122,3 +122,10 @@ def test_conflict_names_both_namespaces(monkeypatch: pytest.MonkeyPatch) -> None
     monkeypatch.setenv("COX_NAMESPACE", "ads")
     with pytest.raises(ValueError, match=r"COXSWAIN_SERVERS/namespaces/pay .*'ads'.*COX_NAMESPACE"):
         Settings(None, {})
+
+
+@pytest.mark.parametrize("option", ["token_file", "ca"])
+def test_endless_file_is_rejected(option: str) -> None:
+    options: Any = {option: "/dev/zero"}
+    with pytest.raises(ValueError, match="/dev/zero: larger than 16 MiB"):
+        Settings("localhost", options)

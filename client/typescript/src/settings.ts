@@ -1,7 +1,7 @@
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { isDeepStrictEqual } from "node:util";
-import { readFiles } from "./files.js";
+import { readFileNow, readFiles } from "./files.js";
 import { checkOptions } from "./values.js";
 
 const nativePort = "7181";
@@ -135,7 +135,7 @@ export class Settings {
     this.relocate = options.relocate ?? (flag("COXSWAIN_RELOCATE") || this.preferred.length > 0);
     if (this.urls.length === 0) throw new RangeError("the list of servers is empty");
     // Programs expect the constructor to report faulty files. No later read blocks.
-    this.#credentials = { authorization: this.#parseLogin(readFileSync), tls: this.#parseTLS(readFileSync) };
+    this.#credentials = { authorization: this.#parseLogin(readFileNow), tls: this.#parseTLS(readFileNow) };
     this.renewable = Boolean(cert) && namesOf(this.#tlsFiles).every((file) => statSync(file, { throwIfNoEntry: false })?.isFile());
   }
 

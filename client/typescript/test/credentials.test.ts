@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Rejections } from "../dist/credentials.js";
 import type { Failure } from "../dist/exchange.js";
+import { readFiles } from "../dist/files.js";
 import { Settings } from "../dist/settings.js";
 import { shared } from "./cluster.js";
 
@@ -61,3 +62,9 @@ for (const { encoding, mark, newline, valid } of files) {
     }
   });
 }
+
+test("an endless file is rejected", async () => {
+  const tooLarge = /\/dev\/zero: larger than 16 MiB/;
+  for (const option of ["tokenFile", "ca"]) assert.throws(() => new Settings({ servers: "localhost", [option]: "/dev/zero" }), tooLarge);
+  await assert.rejects(readFiles(["/dev/zero"]), tooLarge);
+});
