@@ -135,6 +135,8 @@ async def run_tasks(
         _slot_tasks.add(task)
         task.add_done_callback(_slot_tasks.discard)
     tasks = [*slots, canary, asyncio.create_task((stop or asyncio.Event()).wait())]
+    if worker.policy.timeout:  # no slot may be left to notice the failure
+        tasks.append(asyncio.create_task(worker.hung.wait()))
     # A single slot acts for the caller, and so may reenter the caller's locks.
     caller = asyncio.current_task()
     lent = [each for each in _made_here.get() if each.runner is caller and len(slots) == 1]
@@ -232,7 +234,7 @@ def run_threads(
     finally:
         with suppress(Closed):
             run(end(refunds))
-    for thread in [] if worker.hung else threads:
+    for thread in [] if worker.hung.is_set() else threads:
         thread.join(min(max(deadline - time.monotonic(), 0), threading.TIMEOUT_MAX))
     if worker.error is not None:
         raise worker.error

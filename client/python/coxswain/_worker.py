@@ -40,7 +40,7 @@ class Worker:
         self.policy = policy_of(queue, options)
         self.error: BaseException | None = None  # that has stopped the worker
         self.aborted = False  # the running jobs are interrupted
-        self.hung = False  # a handler has ignored its timeout
+        self.hung = asyncio.Event()  # a handler has ignored its timeout
         self.pid = os.getpid()
         self._transport = sessions.transport
         self._dispatcher = Dispatcher(sessions, self.policy, self)
@@ -147,7 +147,7 @@ class Worker:
         if cancel:
             cancel()
         await asyncio.sleep(self.policy.stop_timeout)
-        self.hung = True
+        self.hung.set()
         self.fail(Error(f"the handler of {job.id} ignores its timeout"))
 
     def _end_attempt(self, item: Item, job: Job, error: BaseException | None) -> None:
