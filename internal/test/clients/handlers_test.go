@@ -36,7 +36,7 @@ type handlerRow struct {
 	Name, Explains    string
 	Unanswered, Plain bool
 	Handler, Except   []string
-	Attempt           int
+	Attempt, Timeout  int
 	Worker, Cox       []string
 }
 
@@ -52,6 +52,7 @@ type handlerCase struct {
 	Unanswered  bool     `json:"unanswered"`
 	TTL         int      `json:"ttl"`
 	StopTimeout int      `json:"stop_timeout"`
+	Timeout     int      `json:"timeout"`
 
 	name, id string
 	explains string
@@ -147,7 +148,7 @@ func casesOf(consumer string, rows []handlerRow) (cases []*handlerCase) {
 			name := fmt.Sprintf("%s-%d", consumer, len(cases))
 			each := &handlerCase{
 				Queue: "/queues/" + name, Failed: "/failed-" + name, Result: "/result-" + name,
-				Worker: column == "worker", Unanswered: row.Unanswered, TTL: 30, StopTimeout: 60,
+				Worker: column == "worker", Unanswered: row.Unanswered, TTL: 30, StopTimeout: 60, Timeout: row.Timeout,
 				Steps: slices.Concat([]string{"start"}, row.Handler),
 				name:  column + "/" + row.Name, want: want, caller: make(chan string, 2), attempt: max(row.Attempt, 1),
 			}
@@ -157,7 +158,7 @@ func casesOf(consumer string, rows []handlerRow) (cases []*handlerCase) {
 			if consumer != "cox" {
 				each.explains = row.Explains
 			}
-			if strings.Contains(row.Name, "the deadline") {
+			if strings.Contains(row.Name, "the deadline") || slices.Contains(row.Handler, "hang") {
 				each.StopTimeout = 1
 			}
 			cases = append(cases, each)
@@ -213,6 +214,8 @@ func (h *handlerCase) prepare(t *testing.T, c *client.Client, server string) {
 			h.relay.dropResponses(time.Duration(h.TTL+2)*time.Second, written)
 		case "lose hold":
 			_, err = c.Multi(ctx, client.DeleteOp(h.id+"/claim"))
+		case "abort job":
+			err = queue.Abort(ctx, h.id)
 		case "block failed queue":
 			_, err = c.Multi(ctx, client.CreateOp(h.Failed, nil, client.Ephemeral()))
 		default:
@@ -242,7 +245,7 @@ func (h *handlerCase) judge(ctx context.Context, t *testing.T, c *client.Client,
 	if caller == "continues" && bytes.Contains(log, []byte(h.id)) {
 		caller = "logs"
 	}
-	if h.explains != "" && !regexp.MustCompile(regexp.QuoteMeta(h.id)+".*"+h.explains).Match(log) {
+	if id := regexp.QuoteMeta(h.id); h.explains != "" && !regexp.MustCompile(id+".*"+h.explains+"|"+h.explains+".*"+id).Match(log) {
 		t.Errorf("the log does not say %q", h.explains)
 	}
 	if got := []string{job, caller}; !slices.Equal(got, h.want) {
@@ -322,6 +325,10 @@ func (h *handlerCase) runGo(test context.Context, t *testing.T) {
 			_, err = job.Ack(ctx, result)
 		case "bad ack":
 			_, err = job.Ack(ctx, result, client.DeleteOp("/missing"))
+		case "finish":
+			_, err = job.Finish(ctx, []byte("ok"), 0, result)
+		case "bad finish":
+			_, err = job.Finish(ctx, make([]byte, 1<<17), 0, result)
 		case "retry":
 			err = job.Retry(ctx, time.Hour)
 		case "postpone":
@@ -359,7 +366,10 @@ func (h *handlerCase) runGo(test context.Context, t *testing.T) {
 			}
 		}
 		return nil
-	}, recipes.WorkerOptions{MaxAttempts: 2, FailedQueue: h.Failed, StopTimeout: time.Duration(h.StopTimeout) * time.Second})
+	}, recipes.WorkerOptions{
+		MaxAttempts: 2, FailedQueue: h.Failed,
+		StopTimeout: time.Duration(h.StopTimeout) * time.Second, Timeout: time.Duration(h.Timeout) * time.Second,
+	})
 	h.caller <- map[bool]string{true: "stops", false: "fails"}[err == nil]
 	<-test.Done()
 }

@@ -7,7 +7,7 @@ const century = 100 * 365 * 86_400_000;
 
 /**
  * @param {{ address: string, control: string, queue: string, failed: string, result: string, steps: string[],
- *   worker: boolean, unanswered: boolean, ttl: number, stop_timeout: number }} test
+ *   worker: boolean, unanswered: boolean, ttl: number, stop_timeout: number, timeout: number }} test
  */
 async function run(test) {
   const [stopping, aborting] = [new AbortController(), new AbortController()];
@@ -16,6 +16,8 @@ async function run(test) {
   const steps = {
     ack: (job) => job.ack(op.incr(test.result)),
     "bad ack": (job) => job.ack(op.incr(test.result), op.delete("/missing")),
+    finish: (job) => job.finish("ok", { ops: [op.incr(test.result)] }),
+    "bad finish": (job) => job.finish(Buffer.alloc(1 << 17), { ops: [op.incr(test.result)] }),
     retry: (job) => job.retry(3_600_000),
     "bad retry": (job) => job.retry(century),
     postpone: (job) => job.postpone(3_600_000),
@@ -38,7 +40,7 @@ async function run(test) {
     }
   };
   const client = new Client({ servers: [test.address], ttlMs: test.ttl * 1000, timeoutMs: test.ttl * 1000 });
-  const options = { maxAttempts: 2, failedQueue: test.failed, stop: stopping.signal, stopTimeoutMs: test.stop_timeout * 1000 };
+  const options = { maxAttempts: 2, failedQueue: test.failed, stop: stopping.signal, stopTimeoutMs: test.stop_timeout * 1000, timeoutMs: test.timeout * 1000 };
   if (test.unanswered) void tell("await claim").then(() => stopping.abort());
   try {
     await client.consume(test.queue, handle, { signal: aborting.signal, ...(test.worker && options) });

@@ -4,6 +4,7 @@ import asyncio
 import json
 import sys
 import threading
+from contextlib import suppress
 from typing import Any
 from urllib.parse import quote
 from urllib.request import ProxyHandler, build_opener
@@ -12,7 +13,8 @@ import coxswain
 from coxswain import aio, op
 
 CENTURY = 100 * 365 * 86400
-JOB_STEPS = ("ack", "bad ack", "retry", "bad retry", "postpone", "give up", "wait", "fail", "exit", "escape")
+ENDING_STEPS = ("ack", "bad ack", "finish", "bad finish", "retry", "bad retry", "postpone", "give up")
+JOB_STEPS = (*ENDING_STEPS, "wait", "fail", "exit", "escape")
 opener = build_opener(ProxyHandler({}))
 
 
@@ -25,7 +27,12 @@ def tell(case: Any, event: str) -> None:
 
 
 def options(case: Any) -> coxswain.WorkerOptions:
-    return {"max_attempts": 2, "failed_queue": case["failed"], "stop_timeout": case["stop_timeout"]}
+    return {
+        "max_attempts": 2,
+        "failed_queue": case["failed"],
+        "stop_timeout": case["stop_timeout"],
+        "timeout": case["timeout"],
+    }
 
 
 def perform(case: Any, job: Any, step: str) -> Any:
@@ -35,6 +42,10 @@ def perform(case: Any, job: Any, step: str) -> Any:
             return job.ack(op.incr(case["result"]))
         case "bad ack":
             return job.ack(op.incr(case["result"]), op.delete("/missing"))
+        case "finish":
+            return job.finish("ok", op.incr(case["result"]))
+        case "bad finish":
+            return job.finish(bytes(1 << 17), op.incr(case["result"]))
         case "retry":
             return job.retry(3600)
         case "bad retry":
@@ -97,7 +108,9 @@ async def run_asyncio(case: Any) -> None:
 
     async def handle(job: aio.Item) -> None:
         if job.text == "next":
-            await asyncio.to_thread(tell, case, "continues")
+            with suppress(asyncio.CancelledError):  # it keeps the slot after its own timeout
+                await asyncio.to_thread(tell, case, "continues")
+                await asyncio.Event().wait()
             await asyncio.Event().wait()
         for step in case["steps"]:
             name = step.removeprefix("catch ")
