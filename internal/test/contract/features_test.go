@@ -119,6 +119,44 @@ var features = []feature{
 	},
 
 	{
+		name: "job-lookup", text: "A worker reports progress and a result, and a lookup returns them",
+		run: jobLookup, want: "finished done, claimed half",
+	},
+	{
+		name: "job-unknown", text: "A job without a record is unknown, which ends a wait",
+		run: unknownJob, want: "unknown",
+	},
+	{
+		name: "job-abort", text: "Aborting a job stops its handler, and the worker continues",
+		run: abortedJob, want: "cancelled, finished done",
+	},
+	{
+		name: "job-timeout", text: "A handler's timeout fails its attempt",
+		run: jobTimeout, want: "failed: the handler timed out after 0.1s",
+	},
+	{
+		name: "job-duplicate", text: "Adding a job tells whether its key made it a duplicate",
+		run: duplicateJob, want: "Queued, Already queued",
+	},
+	{
+		name: "config-last-valid", text: "A running and a new configuration watch agree on the last valid value",
+		run: lastValidValue, want: "old new new",
+	},
+	{
+		name: "config-schema", text: "A schema rejects a value, and the error names the field and the rule",
+		run: schemaRejection, want: "error unchanged",
+	},
+	{
+		name: "config-rollback", text: "A rollback adds a version to the history",
+		run: rollback, want: "3 old, 2 new, 1 old",
+	},
+	{
+		name: "partitions", text: "A partition moves to another member only after its work has ended",
+		run: partitionHandover, want: "ended",
+		differ: []difference{{in(blocking, cox), "", "Each partition would need a thread or a process. Use asyncio."}},
+	},
+
+	{
 		name: "unreadable-cache", text: "A cache catches up after a node was unreadable",
 		run: unreadableCache, want: "new",
 		differ: []difference{{in(cox), "", noCache}},

@@ -15,9 +15,23 @@ run() {
 			'job="$(cat) $COXSWAIN_ATTEMPT"; echo "job $job"; [ "$job" != "slow 1" ] || exec sleep 1000'
 		;;
 	consume-together) cox queue work "${session[@]}" --concurrency 12 --max-attempts 1 "$name" -- sleep 1 ;;
+	try-enqueue) cox queue put "$name" job --key "$arg" ;;
+	report)
+		# shellcheck disable=SC2016 # the handler expands them
+		cox queue work "${session[@]}" --result "$name" -- sh -c \
+			'job=$(cat); "$COX" queue progress half; echo "reported $job" >&2; [ "$job" != slow ] || exec sleep 1000; printf done'
+		;;
+	consume-timed) cox queue work "${session[@]}" --job-timeout 100ms --max-attempts 1 "$name" -- sleep 1000 ;;
+	job) cox queue job "$name" "$arg" ;;
+	await) cox queue job "$name" "$arg" --wait ;;
+	abort) cox queue abort "$name" "$arg" ;;
 	allow) cox limiter "$name" --rate 4/h --burst 2 --try ;;
 	set-limit) cox limiter "$name" --rate 1/s --burst 1 --set ;;
 	set-config) cox config set "$name" "$arg" ;;
+	set-schema) cox config set "$name" '{"rate":1}' --schema /dev/stdin <<<"$arg" ;;
+	schema) cox config schema "$name" ;;
+	history) cox config history "$name" ;;
+	rollback) cox config rollback "$name" "$arg" ;;
 	register) cox service register "${session[@]}" "$name" a "$arg" -- sh -c 'echo registered; exec sleep 1000' ;;
 	watch-instances) cox service watch "$name" ;;
 	watch-config) cox config watch "$name" ;;

@@ -1,8 +1,9 @@
 // @ts-check
 // Runs the commands of the client contract with the TypeScript client. See ../program_test.go.
+import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client, NoAuthError } from "coxswain";
+import { Client, NoAuthError, op } from "coxswain";
 
 /**
  * @param {Client} client
@@ -41,6 +42,29 @@ async function run(client, [verb, name, arg], signal) {
       };
       return client.consume(name, compute, { concurrency, maxAttempts: 1 });
     }
+    case "try-enqueue":
+      return console.log((await client.tryEnqueue(name, "", { key: arg })).added ? "Queued" : "Already queued");
+    case "report":
+      return client.consume(name, async (job) => {
+        await job.progress("half");
+        console.log("reported", job.text);
+        await (job.text === "slow" ? job.sleep() : job.finish("done"));
+      });
+    case "consume-timed":
+      return client.consume(name, (job) => job.sleep(), { timeoutMs: 100, maxAttempts: 1 });
+    case "job":
+    case "await": {
+      const { state, progress, result } = await client.job(name, arg, { waitMs: verb === "await" ? Infinity : 0 });
+      return console.log(`state ${state}\nprogress ${progress?.text ?? ""}\nresult ${result?.text ?? ""}`);
+    }
+    case "abort":
+      return client.abort(name, arg);
+    case "own":
+      return client.ownPartitions(name, arg, ["p", "q"], async (partition) => {
+        console.log("owning", partition.name);
+        if (!partition.revoked.aborted) await once(partition.revoked, "abort");
+        await partition.commit(op.create(`/${name}-${partition.name}`, "ended"));
+      });
     case "allow":
       if (!(await client.limiter(name, 0.001, 2).allow())) throw new Error("no tokens");
       return;
@@ -48,6 +72,15 @@ async function run(client, [verb, name, arg], signal) {
       return client.limiter(name, 1, 1).setLimit(1, 1);
     case "set-config":
       return client.setConfig(name, JSON.parse(arg));
+    case "set-schema":
+      return client.setConfig(name, { rate: 1 }, { schema: JSON.parse(arg) });
+    case "schema":
+      return console.log(JSON.stringify(await client.configSchema(name)));
+    case "history":
+      for (const { version, value } of await client.configHistory(name)) console.log(`${version} ${JSON.stringify(value)}`);
+      return;
+    case "rollback":
+      return client.rollbackConfig(name, Number(arg));
     case "register":
       await client.register(name, arg, { id: "a" }); // closing the client removes the instance
       console.log("registered");

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import math
 import os
 import signal
 import sys
@@ -43,6 +44,35 @@ async def run(client: aio.Client, verb: str, name: str, *args: str) -> None:
                 time.sleep(1)  # noqa: ASYNC251 - it blocks the loop, as a computation would
 
             await client.consume(name, compute, concurrency=together.parties, max_attempts=1)
+        case "try-enqueue":
+            say("Queued" if await client.try_enqueue(name, "", key=args[0]) else "Already queued")
+        case "report":
+
+            async def report_job(job: aio.Item) -> None:
+                await job.progress("half")
+                say("reported", job.text)
+                if job.text == "slow":
+                    await job.sleep()
+                await job.finish("done")
+
+            await client.consume(name, report_job)
+        case "consume-timed":
+            await client.consume(name, aio.Item.sleep, timeout=0.1, max_attempts=1)
+        case "job" | "await":
+            status = await client.job(name, args[0], wait=math.inf if verb == "await" else 0)
+            say("state", status.state)
+            say("progress", (status.progress or b"").decode())
+            say("result", (status.result or b"").decode())
+        case "abort":
+            await client.abort(name, args[0])
+        case "own":
+
+            async def work(partition: aio.Partition) -> None:
+                say("owning", partition.name)
+                await partition.revoked.wait()
+                await partition.commit(coxswain.op.create(f"/{name}-{partition.name}", "ended"))
+
+            await client.own_partitions(name, args[0], ["p", "q"], work)
         case "allow":
             if not await client.limiter(name, 0.001, 2).allow():
                 raise RuntimeError("no tokens")
@@ -50,6 +80,15 @@ async def run(client: aio.Client, verb: str, name: str, *args: str) -> None:
             await client.limiter(name, 1, 1).set_limit(1, 1)
         case "set-config":
             await client.set_config(name, json.loads(args[0]))
+        case "set-schema":
+            await client.set_config(name, {"rate": 1}, schema=json.loads(args[0]))
+        case "schema":
+            say(json.dumps(await client.config_schema(name)))
+        case "history":
+            for each in await client.config_history(name):
+                say(each.version, json.dumps(each.value))
+        case "rollback":
+            await client.rollback_config(name, int(args[0]))
         case "register":
             async with client.register(name, args[0], id="a"):
                 say("registered")

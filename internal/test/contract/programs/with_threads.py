@@ -1,6 +1,7 @@
 """Runs the commands of the client contract with the blocking client. See ../program_test.go."""
 
 import json
+import math
 import os
 import signal
 import sys
@@ -41,6 +42,27 @@ def run(client: coxswain.Client, verb: str, name: str, *args: str) -> None:
                 time.sleep(1)
 
             client.consume(name, compute, concurrency=together.parties, max_attempts=1)
+        case "try-enqueue":
+            say("Queued" if client.try_enqueue(name, "", key=args[0]) else "Already queued")
+        case "report":
+
+            def report_job(job: coxswain.Item) -> None:
+                job.progress("half")
+                say("reported", job.text)
+                if job.text == "slow":
+                    job.sleep()
+                job.finish("done")
+
+            client.consume(name, report_job)
+        case "consume-timed":
+            client.consume(name, coxswain.Item.sleep, timeout=0.1, max_attempts=1)
+        case "job" | "await":
+            status = client.job(name, args[0], wait=math.inf if verb == "await" else 0)
+            say("state", status.state)
+            say("progress", (status.progress or b"").decode())
+            say("result", (status.result or b"").decode())
+        case "abort":
+            client.abort(name, args[0])
         case "allow":
             if not client.limiter(name, 0.001, 2).allow():
                 raise RuntimeError("no tokens")
@@ -48,6 +70,15 @@ def run(client: coxswain.Client, verb: str, name: str, *args: str) -> None:
             client.limiter(name, 1, 1).set_limit(1, 1)
         case "set-config":
             client.set_config(name, json.loads(args[0]))
+        case "set-schema":
+            client.set_config(name, {"rate": 1}, schema=json.loads(args[0]))
+        case "schema":
+            say(json.dumps(client.config_schema(name)))
+        case "history":
+            for each in client.config_history(name):
+                say(each.version, json.dumps(each.value))
+        case "rollback":
+            client.rollback_config(name, int(args[0]))
         case "register":
             with client.register(name, args[0], id="a"):
                 say("registered")

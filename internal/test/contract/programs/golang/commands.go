@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -49,6 +50,30 @@ func run(ctx context.Context, c *client.Client, verb, name string, args []string
 			time.Sleep(time.Second)
 			return nil
 		}, recipes.WorkerOptions{Concurrency: jobs, MaxAttempts: 1})
+	case "try-enqueue":
+		var existed bool
+		_, err := recipes.NewQueue(c, name).Put(ctx, nil, recipes.Key(args[0], 0), recipes.Existed(&existed))
+		fmt.Println(map[bool]string{false: "Queued", true: "Already queued"}[existed])
+		return err
+	case "report":
+		return recipes.NewQueue(c, name).Consume(ctx, reportJob, recipes.WorkerOptions{})
+	case "consume-timed":
+		return recipes.NewQueue(c, name).Consume(ctx, func(ctx context.Context, _ *recipes.Delivery) error {
+			<-ctx.Done()
+			return nil
+		}, recipes.WorkerOptions{Timeout: 100 * time.Millisecond, MaxAttempts: 1})
+	case "job", "await":
+		lookUp := recipes.NewQueue(c, name).Job
+		if verb == "await" {
+			lookUp = recipes.NewQueue(c, name).Await
+		}
+		job, err := lookUp(ctx, args[0])
+		fmt.Printf("state %s\nprogress %s\nresult %s\n", job.State, job.Progress, job.Result)
+		return err
+	case "abort":
+		return recipes.NewQueue(c, name).Abort(ctx, args[0])
+	case "own":
+		return ownPartitions(ctx, c, name, args[0])
 	case "allow":
 		granted, err := recipes.NewRateLimiter(c, name, 0.001, 2).Allow(ctx, 1)
 		if err == nil && !granted {
@@ -59,6 +84,23 @@ func run(ctx context.Context, c *client.Client, verb, name string, args []string
 		return recipes.NewRateLimiter(c, name, 1, 1).SetLimit(ctx, 1, 1)
 	case "set-config":
 		_, err := recipes.NewConfig[json.RawMessage](c, name).Set(ctx, json.RawMessage(args[0]))
+		return err
+	case "set-schema":
+		_, err := recipes.NewConfig[any](c, name).Set(ctx, map[string]int{"rate": 1}, recipes.WithSchema([]byte(args[0])))
+		return err
+	case "schema":
+		schema, err := recipes.NewConfig[any](c, name).Schema(ctx)
+		fmt.Println(string(schema))
+		return err
+	case "history":
+		versions, err := recipes.NewConfig[json.RawMessage](c, name).History(ctx)
+		for _, v := range versions {
+			fmt.Println(v.Version, string(v.Value))
+		}
+		return err
+	case "rollback":
+		version, _ := strconv.ParseInt(args[0], 10, 64) // Rollback rejects 0
+		_, err := recipes.NewConfig[any](c, name).Rollback(ctx, version)
 		return err
 	case "register":
 		instance, err := recipes.NewRegistry(c, "/services").Register(ctx, recipes.Service{Name: name, ID: "a", Address: args[0]})
@@ -101,6 +143,36 @@ func run(ctx context.Context, c *client.Client, verb, name string, args []string
 		})
 	}
 	panic("unknown command " + verb)
+}
+
+func reportJob(ctx context.Context, job *recipes.Delivery) error {
+	if err := job.Progress(ctx, []byte("half")); err != nil {
+		return err
+	}
+	fmt.Println("reported", string(job.Data()))
+	if string(job.Data()) == "slow" {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	_, err := job.Finish(ctx, []byte("done"), 0)
+	return err
+}
+
+func ownPartitions(ctx context.Context, c *client.Client, name, member string) error {
+	partitions, err := recipes.NewPartitioner(c, "/partitions/"+name, []string{"p", "q"}).Join(ctx, member)
+	if err != nil {
+		return err
+	}
+	for partition := range partitions.C() {
+		go func() {
+			defer partition.Release(ctx)
+			fmt.Println("owning", partition.Name)
+			<-partition.Revoked()
+			_, err := partition.Commit(ctx, client.CreateOp("/"+name+"-"+partition.Name, []byte("ended")))
+			report("committed", err)
+		}()
+	}
+	return partitions.Err()
 }
 
 type hold interface {
