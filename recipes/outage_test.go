@@ -128,7 +128,7 @@ func TestEveryCallIsDroppedDuringOutage(t *testing.T) {
 	testkit.SkipSlow(t)
 	releases := []string{"Release", "Resign", "Leave", "Close"}
 	// The client queues a bounded number of plain writes, and these deletes rely on that.
-	queued := []string{"Client/writes.", "Client/session.", "Registration.Set", "Barrier.Lift", "Delivery.Ack"}
+	queued := []string{"Client/writes.", "Client/session.", "Registration.Set", "Barrier.Lift", "Delivery.Ack", "Delivery.Finish"}
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage(t)
 		for _, subject := range blockingCalls {
