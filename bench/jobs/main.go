@@ -117,6 +117,15 @@ func plan(started []*worker) (groups [][]*cell, _ error) {
 		}
 		groups = append(groups, group)
 	}
+	var inNode []*cell
+	for _, w := range started {
+		if w.name == "bullmq" || w.name == "typescript" {
+			inNode = append(inNode, &cell{worker: w, load: workload{jobs: *jobs / 4, results: true}})
+		}
+	}
+	if len(inNode) > 0 {
+		groups = append(groups, inNode)
+	}
 	if len(groups) == 0 || *rounds < 1 || *jobs < 4 {
 		return nil, errors.New("nothing to measure")
 	}

@@ -28,9 +28,13 @@ var payload = bytes.Repeat([]byte("x"), 100)
 type workload struct {
 	workers, concurrency, jobs int
 	paced                      bool // the jobs arrive one by one, once all workers are waiting
+	results                    bool // a producer adds each job once it has the previous one's result
 }
 
 func (l workload) String() string {
+	if l.results {
+		return "add and await result"
+	}
 	if l.paced {
 		return fmt.Sprint(l.workers, " waiting")
 	}
@@ -44,6 +48,7 @@ type sample struct{ server, worker, rate float64 }
 //
 //	run WORKERS CONCURRENCY JOBS   start workers, and respond once they have called JOBS handlers
 //	stop                           stop them gracefully
+//	results JOBS                   add jobs one by one, and await each one's result; only in Node
 //	fill JOBS                      add jobs; only for BullMQ
 type worker struct {
 	name           string
@@ -68,7 +73,9 @@ func (w *worker) measure(ctx context.Context, l workload) (sample, error) {
 	run := func() error { return w.ask("run", l.workers, l.concurrency, l.jobs) }
 	var s sample
 	var err error
-	if l.paced {
+	if l.results {
+		s, err = w.time(l.jobs, func() error { return w.ask("results", l.jobs) })
+	} else if l.paced {
 		// The server's time includes adding the jobs, but not starting and stopping the workers.
 		running, ctx := errgroup.WithContext(ctx)
 		running.Go(run)

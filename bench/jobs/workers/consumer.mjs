@@ -11,8 +11,20 @@ for await (const line of createInterface({ input: process.stdin })) {
     console.log("ok");
     continue;
   }
-  const [workers, concurrency, jobs] = line.split(" ").slice(1).map(Number);
   const stopping = new AbortController();
+  if (line.startsWith("results")) {
+    await using producer = new Client({ servers: process.argv[2] });
+    const worker = client.consume("jobs", (job) => job.finish(job.data), { stop: stopping.signal });
+    for (let left = Number(line.split(" ")[1]); left > 0; left--) {
+      const id = await producer.enqueue("jobs", "x".repeat(100));
+      if ((await producer.job("jobs", id, { waitMs: 60_000 })).result?.data.length !== 100) throw new Error("wrong result");
+    }
+    stopping.abort();
+    await worker;
+    console.log("ok");
+    continue;
+  }
+  const [workers, concurrency, jobs] = line.split(" ").slice(1).map(Number);
   let handled = 0;
   const handle = async () => {
     if (++handled === jobs) console.log("ok");
