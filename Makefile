@@ -29,6 +29,7 @@ PYTEST = pytest==9.2.0
 # TypeDoc needs the JavaScript compiler API of TypeScript 6, which TypeScript 7 replaced.
 TYPEDOC = typedoc@0.28.20 typedoc-plugin-markdown@4.14.2 typescript@6.0.3
 GEVENT = gevent==26.9.0
+FASTAPI = fastapi==0.172.0 uvicorn==0.59.1
 # typescript-eslint also needs that API. Type checks use the tsc of client/typescript.
 JS_TOOLS = eslint@10.17.0 @eslint/js@10.0.1 typescript-eslint@8.80.0 typescript@6.0.3
 
@@ -108,11 +109,11 @@ cross:
 
 PYTHON_SOURCES = $$(git ls-files '*/interop/*.py' 'bench/*.py' 'deploy/*.py' 'docs/site/*.py' 'examples/*.py' 'internal/ports/console/*.py' 'internal/test/clients/*.py' 'internal/test/contract/*.py' 'internal/test/engines/*.py' 'internal/test/renewal/*.py')
 # JavaScript files opt in with a @ts-check comment.
-JS_SOURCES = $$(git grep -l '^// @ts-check' -- '*.js' '*.mjs')
+JS_SOURCES = $$(git grep -l '^// @ts-check' -- '*.js' '*.mjs') $$(git ls-files 'examples/*.mts')
 
 PYTHON_DEPENDENCIES = h2==4.4.1 aiohappyeyeballs==2.7.1
-bin/python/bin/pytest: client/python/pyproject.toml
-	python3 -m venv bin/python && bin/python/bin/pip install --quiet $(RUFF) $(MYPY) $(PYTEST) $(GEVENT) $(PYTHON_DEPENDENCIES) && touch $@
+bin/python/bin/pytest: client/python/pyproject.toml Makefile
+	python3 -m venv bin/python && bin/python/bin/pip install --quiet $(RUFF) $(MYPY) $(PYTEST) $(GEVENT) $(FASTAPI) $(PYTHON_DEPENDENCIES) && touch $@
 client/typescript/node_modules: client/typescript/package.json
 	cd $(@D) && npm install --silent --ignore-scripts --no-audit --no-package-lock && touch node_modules
 bin/_js/installed:
@@ -247,7 +248,7 @@ precompile-releases:
 	$(TEST) ./internal/test/upgrade -count=1 -timeout 0 -run TestReleasesBuild
 
 # Tests against other projects' programs; .ci/run lists the Debian packages.
-interop: clients
+interop: clients bin/python/bin/pytest
 	$(TEST) -p 4 -tags interop -run TestInterop $$(git grep -l '^//go:build interop' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 
 # Tests the console in a browser (needs chromium, libnss3-tools, openssl, python3 and npm).

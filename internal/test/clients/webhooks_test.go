@@ -5,14 +5,10 @@ package clients_test
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -59,15 +55,8 @@ func TestInteropWebhookExamples(t *testing.T) {
 	check(t, err)
 	var replicas []*workerProcess
 	for i, command := range [][2]string{{clients.Python(t), "python/webhooks.py"}, {"node", "node/webhooks.mjs"}} {
-		program, err := os.ReadFile("../../../examples/" + command[1])
-		name := filepath.Join(s.dir, filepath.Base(command[1]))
-		check(t, errors.Join(err, os.WriteFile(name, program, 0o600)))
-		w := &workerProcess{Cmd: exec.Command(command[0], name), exited: make(chan struct{})}
-		w.Env = append([]string{"PORT=" + strings.TrimPrefix(addrs[i], "127.0.0.1:"), "PARTNER_URL=" + api.URL, "NIGHTLY=* * * * * *"}, s.env...)
-		w.Stderr = &w.log
-		check(t, w.Start())
-		s.supervise(w)
-		replicas = append(replicas, w)
+		env := []string{"PORT=" + strings.TrimPrefix(addrs[i], "127.0.0.1:"), "PARTNER_URL=" + api.URL, "NIGHTLY=* * * * * *"}
+		replicas = append(replicas, s.startProgram(env, command[0], s.example(command[1])))
 	}
 	send := func(addr, event string) (id []byte) {
 		s.await("a replica", func() bool {
