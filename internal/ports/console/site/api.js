@@ -82,12 +82,13 @@ export function noteLogin() {
 
 /**
  * Sends a request, and returns the response as JSON, or null if it has none. With raw it returns the
- * text, in which numbers keep their precision.
+ * text, in which numbers keep their precision. A request that writes refreshes all views.
  * @param {string} method
  * @param {string} resource
- * @param {{path?: string, query?: object, body?: string | Uint8Array, headers?: object, signal?: AbortSignal, raw?: boolean}} options
+ * @param {{path?: string, query?: object, body?: string | Uint8Array, headers?: object, signal?: AbortSignal, raw?: boolean,
+ *   writes?: boolean}} options
  */
-export async function call(method, resource, {path = "", query, body, headers: more, signal, raw} = {}) {
+export async function call(method, resource, {path = "", query, body, headers: more, signal, raw, writes = method !== "GET"} = {}) {
 	// The browser would resolve these names, and so send the request to another node.
 	if ((resource + path).split("/").some((name) => name === "." || name === "..")) {
 		throw new Problem(400, {detail: "A path cannot contain the names . or ..", code: "BadArguments"});
@@ -98,7 +99,7 @@ export async function call(method, resource, {path = "", query, body, headers: m
 		if (method !== "GET") headers["Coxswain-Console"] = token ?? await changeToken();
 		if (body instanceof Uint8Array) headers["Content-Type"] = "application/octet-stream";
 		const {answer, text} = await exchange(url, {method, headers, body, signal});
-		if (method !== "GET") refresh();
+		if (writes) refresh();
 		const isJSON = /json/.test(answer.headers.get("Content-Type"));
 		if (answer.ok && raw) return text;
 		if (answer.ok) return isJSON && text ? JSON.parse(text) : null;

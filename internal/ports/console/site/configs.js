@@ -11,9 +11,10 @@ import {readSubtree} from "./subtree.js";
 import {address, join, parentOf, plainLines, since, user} from "./text.js";
 
 /**
- * @typedef {{version: number, zxid: string, time_ms: number, user?: string, comment?: string, error?: string}} Version
+ * @typedef {{version: number, zxid: string, time_ms: number, by?: string, user?: string, comment?: string, error?: string}} Version
  * @typedef {Error & {code?: string, status?: number}} Problem
- * @typedef {{versions: Version[], current?: Version, text: string, base: import("./drafts.js").Revision, writable: boolean}} Config
+ * @typedef {{versions: Version[], current?: Version, text: string, base: import("./drafts.js").Revision, writable: boolean,
+ *   schema?: string, rejection?: string}} Config
  */
 
 const keptUsually = 50; // versions, as in package recipes
@@ -55,7 +56,8 @@ export function configs(main, route, signal) {
 		if (!found) return patch(list, failure(error));
 		const versions = Map.groupBy(found.nodes.map((n) => n.path).filter(isVersion), parentOf);
 		// As in cox config list, a value counts even if it was written as an ordinary node.
-		const paths = found.nodes.filter(({path, stat}) => versions.has(path) || stat.data_length && path.startsWith(root + "/") && !isVersion(path)).map((n) => n.path);
+		const paths = found.nodes.filter(({path, stat}) => versions.has(path) ||
+			stat.data_length && path.startsWith(root + "/") && !isVersion(path) && !path.endsWith("/.schema")).map((n) => n.path);
 		patch(list, found.note, paths.length
 			? table("Configurations", [["Name"], ["Versions kept", "number"]], paths.map((path) => ({
 				key: path, cells: [h("a", {href: configAddress(path)}, user(nameOf(path))), String(versions.get(path)?.length ?? none)]})))
@@ -139,8 +141,26 @@ async function readConfig(path, signal) {
 	const text = node ? format(node.data) : "", zxid = text ? node.stat.mzxid : undefined;
 	const current = zxid && (versions.find((v) => v.zxid === zxid) ?? versions[0]); // the two reads may differ
 	const base = {data: new TextEncoder().encode(text), czxid: node?.stat.czxid, zxid, version: current?.version ?? 0, timeMS: current?.time_ms ?? Date.now()};
-	return {versions, current, text, base, writable: await mayWrite(path, Boolean(node), versions, signal)};
+	const mayHaveSchema = node?.stat.num_children > versions.filter((v) => v.by).length;
+	return {versions, current, text, base, writable: await mayWrite(path, Boolean(node), versions, signal), ...mayHaveSchema && await readSchema(path, signal)};
 }
+
+/**
+ * @param {string} path
+ * @param {AbortSignal} signal
+ * @returns {Promise<{schema?: string, rejection?: string}>} rejection says why the current value does not match
+ */
+async function readSchema(path, signal) {
+	const schema = await get(resource(path), {query: {schema: true}, raw: true, signal}).catch(ignoring("NotJSON"));
+	if (schema?.trim() === "{}") return {};
+	return {schema: schema && indentJSON(schema), rejection: await rejectionOf(get(resource(path), {raw: true, signal}).catch(ignoring("NoVersion")))};
+}
+
+/** @type {(request: Promise<unknown>) => Promise<string | undefined>} Returns the field and the rule, if the schema rejects a value. */
+const rejectionOf = (request) => request.then(() => undefined, (/** @type {Problem} */ error) => {
+	if (error.code !== "Invalid") throw error;
+	return error.message.replace(/^.*?: invalid value: /, "");
+});
 
 /**
  * Compares the version that query selects with another, by default the latest with its predecessor.
@@ -169,7 +189,10 @@ async function comparison(path, c, query) {
 }
 
 /** @param {Config} c */
-const lossWarning = (c) => c.current?.error && h("p", {class: "warning note"}, "The current value is not JSON, so the history will not keep it when it is replaced.");
+function valueWarning(c) {
+	if (c.rejection) return h("p", {class: "warning note"}, "Readers ignore the current value, because the schema rejects it: ", user(c.rejection));
+	return c.current?.error && h("p", {class: "warning note"}, "The current value is not JSON, so the history will not keep it when it is replaced.");
+}
 
 /**
  * Shows one configuration with its history.
@@ -204,6 +227,8 @@ function config(main, path, query, signal) {
 			noun: "configuration", path, base: c.base, form: "json", reviewed: true,
 			latest: () => readConfig(path, signal).then(({base}) => base),
 			store: (/** @type {Uint8Array} */ body, /** @type {{zxid?: string}} */ base, /** @type {string} */ comment) => write("PUT", path, base.zxid, {query: {comment}, body}),
+			check: c.schema && ((/** @type {Uint8Array} */ body, /** @type {AbortSignal} */ signal) =>
+				rejectionOf(call("PUT", resource(path), {query: {check: true}, body, signal, writes: false}))),
 			end: () => {
 				closeEditor();
 				showLatest();
@@ -225,13 +250,14 @@ function config(main, path, query, signal) {
 		patch(head, h("div", {class: "title"}, h("h1", null, user(nameOf(path))),
 			h("div", {class: "actions"}, c?.writable && !view.hidden && action("Edit", () => edit(c)))), failure(error),
 		existed && !view.hidden && h("p", {class: "warning note", role: "alert"}, "This configuration already exists."),
-		c && lossWarning(c), c && !view.hidden && draftNotes("configuration", path, c.base.czxid));
+		c && valueWarning(c), c && !view.hidden && draftNotes("configuration", path, c.base.czxid));
 		if (!c || view.hidden) return patch(view);
 		patch(view, h("div", {class: "versions two"},
 			h("section", null, c.current
 				? [h("h2", null, `Current value, version ${c.current.version}`), h("pre", {tabindex: "0", "aria-label": "Current value"}, plainLines(c.text))]
 				: remark("This configuration has no value.")),
 			h("section", null, c.compared)),
+		c.schema && [h("h2", null, "Schema"), h("pre", {tabindex: "0", "aria-label": "Schema"}, plainLines(c.schema))],
 		c.versions.length > 0 && [h("h2", null, "History"),
 			table("History", [["Version"], ["Saved"], ["User"], ["Comment"], ["Action", "number action"]], c.versions.map((v) => ({key: v.zxid + v.version, cells: [
 				h("a", {href: configAddress(path, "?version=" + v.version)}, "Version " + v.version), since(v.time_ms, " ago"),
@@ -258,7 +284,7 @@ function write(method, path, zxid, request) {
 async function rollBack(path, c, to) {
 	return ask({
 		title: `Roll back to version ${to.version}?`, action: "Roll back", danger: true,
-		body: [h("p", {class: "roomy"}, "Its value is saved as a new version, with these changes:"), diff(c.text, await readVersion(path, c, to)), lossWarning(c)],
+		body: [h("p", {class: "roomy"}, "Its value is saved as a new version, with these changes:"), diff(c.text, await readVersion(path, c, to)), valueWarning(c)],
 		act: async () => {
 			const saved = await write("POST", path, c.base.zxid, {query: {rollback: to.version}});
 			announce("Saved version " + saved.version);

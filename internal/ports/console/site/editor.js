@@ -5,12 +5,14 @@ import {editable, forms, indentJSON, isJSON, textOf} from "./formats.js";
 import {bytes, plainLines, since} from "./text.js";
 
 const indentedMax = 1 << 18; // bytes: editors of browsers are slow with many lines
+const checkDelayMS = 300; // after the last keystroke
 
 // editor edits the value of a node or a configuration in one form, starting from the revision base,
 // or from a draft of it. store(data, base, comment) must fail if base is no longer the latest
 // revision. The editor then shows the result of latest() too, and offers to replace that one.
 // With reviewed, it previews the changes and asks for a comment. end is called after a save or discard.
-export function editor({noun, path, base, form, bytesMax = Infinity, reviewed = false, latest, store, end}) {
+// If given, check(data, signal) returns why the text would be rejected, which is shown while typing.
+export function editor({noun, path, base, form, bytesMax = Infinity, reviewed = false, latest, store, check, end}) {
 	if (form === "json" && base.data.length > indentedMax) form = "text";
 	if (form !== "hex" && !editable(textOf(base.data))) form = "hex";
 	const draft = findDraft(noun, path, base.czxid) ?? {noun, path, form, base, text: forms[form].read(base.data), comment: ""};
@@ -30,6 +32,23 @@ export function editor({noun, path, base, form, bytesMax = Infinity, reviewed = 
 	const preview = h("div"), comment = h("input", {name: "comment", autocomplete: "off", value: draft.comment});
 	const showChanges = () => (reviewed || conflicted()) && patch(preview, h("h2", null, conflicted() ? `Changes to version ${base.version}, if you save` : "Changes"),
 		diff(shown(base.data), reviewed && isJSON(text.value) ? indentJSON(text.value) : text.value));
+	const verdict = h("div", {role: "status", class: "verdict"});
+	let checking;
+	async function showVerdict() {
+		checking?.abort();
+		const {signal} = checking = new AbortController();
+		await new Promise((resolve) => setTimeout(resolve, checkDelayMS));
+		if (signal.aborted || !text.isConnected) return;
+		// Save reports a syntax error or a failed request.
+		const problem = await Promise.try(() => check(forms[draft.form].write(text.value, original), signal)).catch(() => {});
+		if (signal.aborted) return;
+		patch(verdict, problem && h("p", {class: "error"}, problem));
+		text.setAttribute("aria-invalid", Boolean(problem));
+	}
+	if (check) {
+		text.addEventListener("input", showVerdict);
+		showVerdict();
+	}
 	text.oninput = comment.oninput = () => {
 		Object.assign(draft, {text: text.value, comment: comment.value});
 		if (untouched() && !comment.value) drafts.delete(draft);
@@ -73,6 +92,7 @@ export function editor({noun, path, base, form, bytesMax = Infinity, reviewed = 
 			return finish();
 		} catch (error) {
 			if (["Mismatch", "NodeExists"].includes(error.code)) await showTheirs();
+			else if (error.code === "Invalid" && verdict.hasChildNodes()) complain("Not saved: the value does not match the schema.");
 			else complain(describe(error));
 		} finally {
 			save.disabled = false;
@@ -106,7 +126,7 @@ export function editor({noun, path, base, form, bytesMax = Infinity, reviewed = 
 
 	return {
 		focus: () => text.focus(),
-		element: h("section", {"aria-label": "Editor", class: "editor"}, message, columns, preview, reviewed && h("label", null, "Comment", comment),
+		element: h("section", {"aria-label": "Editor", class: "editor"}, message, columns, verdict, preview, reviewed && h("label", null, "Comment", comment),
 			h("div", {class: "actions"}, save, h("button", {onclick: finish}, "Discard"), h("span", {class: "muted"}, forms[draft.form].name, hint))),
 	};
 }

@@ -2,9 +2,10 @@
 // The gateway interprets a queue's nodes, so nothing here depends on their layout.
 import {call, get, ignoring, resolveShortName} from "./api.js";
 import {action, ask, failure, h, none, patch, remark, table} from "./dom.js";
+import {errorList, jobAddress, jobPage, resource} from "./job.js";
 import {follow} from "./live.js";
 import {sessionLink} from "./sessions.js";
-import {address, bytes, count, nodeLink, plain, plainLines, since, until, user} from "./text.js";
+import {address, bytes, count, plain, plainLines, since, until, user} from "./text.js";
 
 /**
  * @typedef {"failed" | "claimed" | "blocked" | "ready" | "delayed"} State
@@ -23,9 +24,6 @@ import {address, bytes, count, nodeLink, plain, plainLines, since, until, user} 
 const states = [["failed", "Failed"], ["claimed", "Claimed"], ["blocked", "Blocked"], ["ready", "Ready"], ["delayed", "Delayed"]];
 const previewLength = 120;
 const readyListedMax = 1000; // the gateway's limit
-
-/** @type {(queue: string, ...names: string[]) => string} */
-const resource = (queue, ...names) => ["queues", queue, ...names].map(encodeURIComponent).join("/");
 
 /** @type {(queue: string) => unknown} */
 const queueLink = (queue) => h("a", {href: address("queues", queue), class: "path"}, user(queue));
@@ -49,21 +47,29 @@ export const queueFindings = ({queue, counts, schedules}) => [
 const oldestReady = (counts) => (counts?.oldest_ms ? ["queued ", since(counts.oldest_ms, " ago")] : none);
 
 /**
- * Shows all queues, or the queue at the route's path.
+ * Shows all queues, the queue at the route's path, or one of its jobs.
  * @param {HTMLElement} main
  * @param {{path: string, query: URLSearchParams}} route
  * @param {AbortSignal} signal
  */
 export function queues(main, {path, query}, signal) {
+	const job = query.get("job");
+	if (job) return jobPage(main, path, job, signal);
 	const view = h("div", null, remark("Reading…")), listing = path === "/";
 	if (listing) main.append(h("h1", null, "Queues"), view);
-	else main.append(h("p", null, h("a", {href: "#/queues"}, "Queues")), h("h1", {class: "path"}, user(path)), view);
+	else main.append(h("p", null, h("a", {href: "#/queues"}, "Queues")), h("div", {class: "title"}, h("h1", {class: "path"}, user(path)), jobFinder(path)), view);
 	if (!listing) {
 		document.title = plain(path) + " · coxswain";
 		resolveShortName("queues", path, signal);
 	}
 	follow(signal, () => (listing ? queueList(signal) : itemList(path, query, signal)), (content, error) => patch(view, failure(error), content));
 }
+
+/** @type {(queue: string) => unknown} It also finds the jobs that have ended, which are not listed. */
+const jobFinder = (queue) => h("input", {type: "search", placeholder: "Job ID", "aria-label": "Look up a job by its ID", spellcheck: "false",
+	onkeydown: (/** @type {KeyboardEvent & {target: HTMLInputElement}} */ {key, target}) => {
+		if (key === "Enter" && target.value.trim()) location.assign(jobAddress(queue, target.value.trim()));
+	}});
 
 /** @param {AbortSignal} signal */
 async function queueList(signal) {
@@ -113,7 +119,7 @@ async function itemList(queue, query, signal) {
 				h("h2", null, title, shown.length < counts[state] && h("span", {class: "muted count"}, `${shown.length} of ${count(counts[state])}`),
 					after && h("a", {class: "count", href: address("queues", queue, "?" + new URLSearchParams({state, after}))}, "Next page")),
 				table(title + " items", state === "failed" ? columns.with(4, ["Failed", "number"]) : columns, shown.map((item) => ({key: item.name, cells: [
-					[h("div", null, idLink(item)), preview(item), errorList(item)], describe(item), attempts(item), String(item.priority), since(item.added_ms, " ago"), actions(queue, item)]}))),
+					[h("div", null, idLink(queue, item)), preview(item), errorList(item)], describe(item), attempts(item), String(item.priority), since(item.added_ms, " ago"), actions(queue, item)]}))),
 				state === "ready" && !after && counts.ready > readyListedMax && remark(`Only the next ${count(readyListedMax)} ready items are listed.`));
 		}),
 	];
@@ -136,12 +142,8 @@ const scheduleTable = (schedules) => schedules.length > 0 && h("section", {"data
 		user(s.name), user(s.cron, {class: "path"}), user(s.zone),
 		s.overdue ? h("span", {class: "bad"}, "overdue for ", since(s.next_ms)) : ["in ", until(s.next_ms)]]}))));
 
-/** @type {(item: Item) => unknown} */
-const errorList = ({errors}) => errors?.toReversed().map(({attempt, time_ms, error}) =>
-	h("div", {class: "muted"}, `Attempt ${attempt}, `, since(time_ms, " ago"), ": ", user(error, {class: "path"})));
-
-/** @type {(item: Item) => unknown} */
-const idLink = ({id, path}) => nodeLink(path, id.slice(id.lastIndexOf("/") + 1));
+/** @type {(queue: string, item: Item) => unknown} */
+const idLink = (queue, {id}) => h("a", {href: jobAddress(queue, id), class: "path"}, user(id));
 
 /** @type {(item: Item) => string} */
 const payload = ({text, base64, bytes: size}) => text || `(${bytes(size)}${base64 ? ", binary" : ""})`;
@@ -166,7 +168,7 @@ function describe(item) {
 /** @type {(queue: string, item: Item) => unknown} */
 function actions(queue, item) {
 	/** @param {string} effect */
-	const body = (effect) => [h("p", null, idLink(item)),
+	const body = (effect) => [h("p", null, idLink(queue, item)),
 		h("pre", {tabindex: "0", "aria-label": "Payload"}, plainLines(payload(item))), h("p", null, effect)];
 	const makeDue = () => ask({
 		title: "Make this item due?", action: "Make due", danger: false, body: body("A consumer can take it at once."),
