@@ -3,12 +3,23 @@ package recipes
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
+)
+
+const (
+	// A server computes the assignments of its HTTP clients, which takes time in proportion to the
+	// partitions times the members.
+	remotePartitionsMax = 10_000
+	remoteBidsMax       = 10_000_000
+
+	// locksPerRead keeps a request well below its limits on operations and size.
+	locksPerRead = 250
 )
 
 // JoinOp returns the operation that makes a session a member, and the path of the member's node.
@@ -55,6 +66,8 @@ func (p *Partitioner) Assigned(ctx context.Context, wait <-chan struct{}, member
 		}
 		for changed := false; !changed || len(members.C())+len(locks.C()) > 0; {
 			select {
+			case <-ctx.Done():
+				return nil, contextError(ctx)
 			case <-wait:
 				return names, nil
 			case _, changed = <-members.C():
@@ -74,6 +87,14 @@ func (p *Partitioner) Assigned(ctx context.Context, wait <-chan struct{}, member
 // available returns the result of [Partitioner.Assigned] at this moment. awaited maps the path of
 // each lock that is not free yet to its partition.
 func (p *Partitioner) available(ctx context.Context, member string, known []string) (names []string, awaited map[string]string, err error) {
+	group, _, err := p.c.Exists(ctx, p.membersPath(), local)
+	if err != nil {
+		return nil, nil, err
+	}
+	if n := int64(len(p.partitions)); n > remotePartitionsMax || n*group.NumChildren > remoteBidsMax {
+		return nil, nil, fmt.Errorf("%w: %d partitions and %d members; the limits are %d partitions, and %d for their product",
+			client.ErrTooMany, n, group.NumChildren, remotePartitionsMax, remoteBidsMax)
+	}
 	own, err := (&Partitions{of: p, member: member}).readAssigned(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -107,9 +128,6 @@ func (p *Partitioner) available(ctx context.Context, member string, known []stri
 	}
 	return slices.Sorted(maps.Keys(own)), awaited, nil
 }
-
-// locksPerRead keeps a request well below its limits on operations and size.
-const locksPerRead = 250
 
 func isContenderName(name string) bool {
 	_, ok := layout.ParseContender(name)

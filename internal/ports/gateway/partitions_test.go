@@ -13,14 +13,18 @@ import (
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
 
+func partitionNames(n int) (names []string) {
+	for i := range n {
+		names = append(names, fmt.Sprint("p/", i))
+	}
+	return names
+}
+
 func TestPartitionMemberAwaitsHandoffsInOneRequest(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 1)
 		s := serve(t, cluster, 0)
-		var all []string
-		for i := range 600 {
-			all = append(all, fmt.Sprint("p/", i))
-		}
+		all := partitionNames(600)
 		native, err := recipes.NewPartitioner(cluster.Client(t), "/work", all).Join(t.Context(), "go")
 		if err != nil {
 			t.Fatal(err)
@@ -80,6 +84,7 @@ func TestPartitionMemberNameIsUnique(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		s := serve(t, servertest.StartVirtual(t, 1), 0)
 		const join, member = "POST /v1/partitions/p/join", `{"member":"a","partitions":["x"]}`
+		tooMany, _ := json.Marshal(partitionNames(10_001))
 		first, second := s.open(t, "?ttl=5s"), s.open(t, "?ttl=10m")
 		joined := s.expect(t, 200, join, member, first, "Idempotency-Key: k").contender()
 		start := time.Now()
@@ -88,6 +93,7 @@ func TestPartitionMemberNameIsUnique(t *testing.T) {
 			{join, `{"member":"","partitions":[]}`, second, 400, "member's name"},
 			{join, `{"member":"b"}`, second, 400, "list of partitions"},
 			{join, member, second, 204, ""},
+			{"POST /v1/partitions/p/assignment", `{"member":"a","partitions":` + string(tooMany) + `}`, "", 400, "the limits are 10000 partitions"},
 			{"DELETE /v1/partitions/p/join?ticket=" + joined.Ticket, "", second, 404, "NotHeld"},
 			{"DELETE /v1/partitions/p/join", "", second, 400, "ticket"},
 			{join + "?wait=30s", member, second, 204, ""}, // ends when the first session expires
