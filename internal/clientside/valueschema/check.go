@@ -35,10 +35,9 @@ func check(schema, value []byte) error {
 	if err != nil {
 		return fmt.Errorf("invalid schema: %w", err)
 	}
-	// Unmarshal rejects a repeated name, of which a reader might take the unchecked one.
-	var v any
-	if err := json.Unmarshal(value, &v); err != nil {
-		return fmt.Errorf("%.300s", err)
+	v, err := c.decode(value)
+	if err != nil {
+		return err
 	}
 	failure, err := c.validate(c.nodes[0], v)
 	if failure == nil {

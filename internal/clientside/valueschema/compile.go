@@ -72,14 +72,14 @@ func compile(schema []byte) (*checker, error) {
 	if len(schema) > bytesMax {
 		return nil, fmt.Errorf("it has %d bytes; the limit is %d", len(schema), bytesMax)
 	}
-	var source any
-	if err := json.Unmarshal(schema, &source); err != nil {
+	c := &checker{defs: map[string]*node{}}
+	source, err := c.decode(schema)
+	if err != nil {
 		return nil, err
 	}
 	if _, ok := source.(map[string]any); !ok {
 		return nil, errors.New("want a JSON object")
 	}
-	c := &checker{defs: map[string]*node{}}
 	root, err := c.add(source, 1)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,9 @@
 package valueschema
 
 import (
+	"bytes"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"math"
@@ -30,6 +33,32 @@ func (c *checker) spend(steps int) error {
 		return errTooCostly
 	}
 	return nil
+}
+
+// decode decodes JSON, once it has spent the steps for that. It rejects a repeated name, because a
+// reader might use the member that was not checked.
+func (c *checker) decode(data []byte) (v any, _ error) {
+	d := jsontext.NewDecoder(bytes.NewBuffer(data))
+	for err := error(nil); err == nil; { // Unmarshal reports the error again
+		steps := 1
+		if d.PeekKind() == '0' {
+			var number jsontext.Value
+			number, err = d.ReadValue()
+			mantissa, _, _ := bytes.Cut(number, []byte("e"))
+			if len(bytes.TrimLeft(mantissa, "-0.")) > 19 { // may need multiprecision arithmetic
+				steps = 200
+			}
+		} else {
+			_, err = d.ReadToken()
+		}
+		if err := c.spend(steps); err != nil {
+			return nil, err
+		}
+	}
+	if err := json.Unmarshal(data, &v); err != nil {
+		return nil, fmt.Errorf("%.300s", err)
+	}
+	return v, nil
 }
 
 // weigh returns the steps that it takes to compare or print v.
@@ -125,6 +154,9 @@ func (c *checker) estimate(n *node, v any, tentative bool) error {
 	case map[string]any:
 		for key := range v {
 			steps += 1 + len(key)/bytesPerStep
+		}
+		if n.PatternProperties != nil {
+			steps += len(v) * (len(n.edges) / 32)
 		}
 		for _, e := range n.edges {
 			if e.pattern == nil {

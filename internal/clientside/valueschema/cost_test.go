@@ -91,6 +91,9 @@ var worstCases = map[string]func(n int) (schema, value string){
 	"key matches": func(n int) (string, string) {
 		return `{"patternProperties":` + object(100, `".*x§":{}`) + `,"additionalProperties":{}}`, object(n, `"§":0`)
 	},
+	"few patterns": func(n int) (string, string) {
+		return `{"properties":` + object(900, `"p§":{}`) + `,"patternProperties":{"x":{}},"additionalProperties":{}}`, object(n, `"§":0`)
+	},
 	"subschemas": func(n int) (string, string) {
 		return `{"allOf":` + array(n, `{"type":"null","const":null,"enum":[null],"$ref":"#/$defs/a"}`) + `,"$defs":{"a":{}}}`, "null"
 	},
@@ -136,6 +139,20 @@ func BenchmarkWorstCases(b *testing.B) {
 			}
 			b.ReportMetric((cpuTime(b)-start).Seconds()*1000/float64(b.N), "cpu-ms/op")
 			b.ReportMetric(float64(n), "n")
+		})
+	}
+}
+
+// BenchmarkRefusal times the largest values, which exceed the limit.
+func BenchmarkRefusal(b *testing.B) {
+	for _, item := range []string{"{}", "0", "5e-324", "2.4703282292062327208e-324"} {
+		value := []byte(array(1<<20/(len(item)+1), item))
+		b.Run(item, func(b *testing.B) {
+			start := cpuTime(b)
+			for b.Loop() {
+				_ = valueschema.Check([]byte(`{"items":{}}`), value)
+			}
+			b.ReportMetric((cpuTime(b)-start).Seconds()*1000/float64(b.N), "cpu-ms/op")
 		})
 	}
 }
