@@ -121,7 +121,7 @@ var blockingCalls = []subject{
 		s.check(config.Set(s.ctx, 1))
 		s.check(config.Set(s.ctx, 2))
 		return config
-	}, calls{"Get": {}, "Set": {3}, "Update": {increment}, "Rollback": {1}, "At": {1}, "History": {}, "Watch": {}, "Delete": {}}},
+	}, calls{"Get": {}, "Set": {3}, "Update": {increment}, "Rollback": {1}, "At": {1}, "History": {}, "Watch": {}, "Delete": {}, "Schema": {}, "Check": {3}}},
 	{"Counter", func(s *scene) any { return recipes.NewCounter(s.c, "/r") }, calls{"Get": {}, "Add": {1}, "CompareAndSet": {0, 1}, "Set": {1}}},
 	{"DoubleBarrier/alone", func(s *scene) any { return recipes.NewDoubleBarrier(s.c, "/r", 1) }, calls{"Enter": {}}},
 	{"DoubleBarrier/incomplete", func(s *scene) any { return recipes.NewDoubleBarrier(s.c, "/r", 2) }, calls{"Enter": {}}},
@@ -197,7 +197,7 @@ var blockingCalls = []subject{
 	{"Once", func(s *scene) any { return recipes.NewOnce(s.c, "/r", time.Hour) }, calls{
 		"Do": {"key", func(context.Context, *recipes.Hold) ([]byte, []client.Op, error) { return nil, nil, nil }},
 	}},
-	{"Partitioner", func(s *scene) any { return onePartition(s) }, calls{"Join": {"me"}}},
+	{"Partitioner", func(s *scene) any { return onePartition(s) }, calls{"Join": {"me"}, "Assigned": {(<-chan struct{})(nil), "me", []string{}}}},
 	{"Partitions", func(s *scene) any {
 		partitions := s.keep(onePartition(s).Join(s.ctx, "me")).(*recipes.Partitions)
 		s.blockedBy(<-partitions.C(), nil)

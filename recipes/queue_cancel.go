@@ -55,13 +55,13 @@ func (q *Queue) locate(ctx context.Context, id string) (string, error) {
 		wanted = queueitem.ID(id)
 	}
 	original := nodepath.Join(q.items(), nodepath.Name(wanted))
-	if _, there, err := q.c.Exists(ctx, original, linearizable); err != nil || there && original == wanted {
+	if _, there, err := q.c.Exists(ctx, original, freshest(q.c)); err != nil || there && original == wanted {
 		return original, err
 	}
 	namesakes := map[string]string{} // paths by ID, of the items from other queues that have the name
 	retried := nodepath.Name(wanted) + layout.RetryInfix
 	for _, prefix := range []string{retried, queueitem.FailedPrefix + retried, retried} {
-		for child, err := range q.children(ctx, prefix, local) {
+		for child, err := range q.children(ctx, prefix, q.ownServer()) {
 			path := nodepath.Join(q.items(), child.Name)
 			if err != nil || queueitem.ID(path) == wanted {
 				return path, err
@@ -78,4 +78,12 @@ func (q *Queue) locate(ctx context.Context, id string) (string, error) {
 		return path, nil
 	}
 	return "", fmt.Errorf("%w: the item %s is not in the queue", client.ErrNoNode, name)
+}
+
+// ownServer returns the level for a query's reads after its first; see [freshest].
+func (q *Queue) ownServer() client.ReadOption {
+	if q.c.Level() == client.Stale {
+		return freshest(q.c)
+	}
+	return local
 }

@@ -34,7 +34,7 @@ func (q *Queue) Failures(ctx context.Context, id string) ([]Failure, error) {
 		}
 		id = cmp.Or(path, q.fullID(id))
 	}
-	record, err := q.c.Get(ctx, queueitem.FailuresPath(id), linearizable)
+	record, err := q.c.Get(ctx, queueitem.FailuresPath(id), freshest(q.c))
 	if errors.Is(err, client.ErrNoNode) {
 		return nil, nil
 	}

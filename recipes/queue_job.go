@@ -81,7 +81,7 @@ func (q *Queue) readJob(ctx context.Context, id, path string, inQueue bool) (Job
 	if !inQueue && own == path || queueitem.MayHaveFailures(path) {
 		reads = append(reads, client.GetOf(queueitem.FailuresPath(path)))
 	}
-	found, _, err := q.c.MultiRead(ctx, reads, local)
+	found, _, err := q.c.MultiRead(ctx, reads, q.ownServer())
 	if err != nil {
 		return Job{}, err
 	}

@@ -16,7 +16,7 @@ import (
 var queueJobRoutes = []route{
 	{
 		method: "GET", path: queuePath + "/jobs/{id}", summary: "look up a job; with wait, respond once it has ended or the time is up",
-		id: "getJob", answer: getJob, params: []param{waitParam},
+		id: "getJob", answer: getJob, params: []param{waitParam, staleParam},
 		returns: []response{{http.StatusOK, mediaJSON, jobJSON{}}},
 	},
 	{
@@ -54,7 +54,7 @@ type progressJSON struct {
 
 func getJob(r *request) error {
 	path, err := r.queue()
-	if err != nil {
+	if err := cmp.Or(r.queryLevel(), err); err != nil {
 		return err
 	}
 	w, err := r.beginWait()
@@ -62,6 +62,9 @@ func getJob(r *request) error {
 		return err
 	}
 	defer w.end()
+	if w.waits && r.caller.Stale {
+		return problem.BadRequest("wait cannot be combined with level=stale")
+	}
 	var job recipes.Job
 	queue, id := recipes.NewQueue(w.client, path), r.PathValue("id")
 	if w.waits {

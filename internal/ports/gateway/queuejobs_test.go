@@ -78,6 +78,8 @@ func TestJobRoutes(t *testing.T) {
 			{"POST /v1/queues/q/progress", large, hold, 413, "64 KiB"},
 			{"POST /v1/queues/q/progress", "40%", hold, 200, "{}"},
 			{lookup + "?wait=1s", "", "", 200, `"state":"claimed","attempts":1,"progress":{"text":"40%"},"actions":["abort"]}`},
+			{lookup + "?level=stale", "", "", 200, `"progress":{"text":"40%"}`},
+			{lookup + "?level=stale&wait=1s", "", "", 400, "stale"},
 			{"POST /v1/queues/q/ack", `{"keep":"1m"}`, hold, 400, "keep"},
 			{"POST /v1/queues/q/ack", `{"result":{},"keep":"0s"}`, hold, 400, "keep"},
 			{"POST /v1/queues/q/ack", `{"result":{"text":"","json":1}}`, hold, 400, "only one"},
