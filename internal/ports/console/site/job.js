@@ -1,6 +1,6 @@
 // @ts-check
 // The page of one job, which may have left its queue.
-import {call} from "./api.js";
+import {call, get} from "./api.js";
 import {action, ask, failure, h, patch, remark} from "./dom.js";
 import {fromBase64, hexOf, indentJSON, isJSON} from "./formats.js";
 import {follow} from "./live.js";
@@ -34,7 +34,7 @@ export function jobPage(main, queue, id, signal) {
 	document.title = plain(id) + " · coxswain";
 	main.append(h("p", null, h("a", {href: "#/queues"}, "Queues"), " · ", h("a", {href: address("queues", queue), class: "path"}, user(queue))), view);
 	/** @type {() => Promise<Job>} */
-	const load = () => call("GET", resource(queue, "jobs", id), {signal});
+	const load = () => get(resource(queue, "jobs", id), {signal});
 	follow(signal, load, (job, error) => patch(view,
 		h("div", {class: "title"}, h("h1", {class: "path"}, user(job?.id ?? id)),
 			h("div", {class: "actions"}, job?.actions?.includes("abort") && action("Abort", () => abort(queue, job)))),
