@@ -1,6 +1,7 @@
 """Owning partitions. The server computes the assignment, and each partition is an ordinary lock."""
 
 import asyncio
+import functools
 import json
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping
@@ -116,6 +117,12 @@ class Member:
         for name in locks.keys() - self._assigned.keys():
             assignment = self._assigned[name] = _Assignment(name, locks[name])
             assignment.task = tasks.create_task(self._keep_owning(assignment))
+            assignment.task.add_done_callback(functools.partial(self._forget, assignment))
+
+    def _forget(self, assignment: _Assignment, _: object) -> None:
+        """Let a later response assign a partition again if its work has cancelled its own task."""
+        if self._assigned.get(assignment.name) is assignment:
+            del self._assigned[assignment.name]
 
     def _revoke(self, assignment: _Assignment) -> None:
         def cancel_overdue() -> None:

@@ -136,3 +136,18 @@ async def test_bad_arguments_are_rejected(cluster: Cluster, bad: Any) -> None:
     async with aio.Client(cluster.addresses) as client:
         with pytest.raises((TypeError, ValueError, coxswain.BadRequest)):
             await client.own_partitions("bad", **arguments)
+
+
+@in_loop
+async def test_work_that_cancels_its_task_runs_again(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def work(partition: aio.Partition) -> None:
+        held.put_nowait(partition)
+        if task := asyncio.current_task():
+            task.cancel()
+
+    monkeypatch.setattr(_partitions, "POLL", 0.01)
+    held = asyncio.Queue[aio.Partition]()
+    async with member(cluster, "cancelling", "a", ["p"], work):
+        assert (await held.get()).fence < (await held.get()).fence
