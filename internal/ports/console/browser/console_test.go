@@ -263,14 +263,16 @@ func TestAccessibility(t *testing.T) {
 		t.Fatal(err)
 	}
 	create(t, c, "/config/checked", `{"a":1}`)
-	must(t, errorOf(recipes.NewQueue(c, "/queues/checked").PutAfter(t.Context(), patience, []byte("job"))))
+	create(t, c, "/config/checked/.schema", `{"required":["b"]}`)
+	job, err := recipes.NewQueue(c, "/queues/checked").PutAfter(t.Context(), patience, []byte("job"))
+	must(t, err)
 	id := c.Session().ID.String()
 	p := open(t, "")
 	if _, err := chromedp.Call(p.ctx, page.SetBypassCSP, page.SetBypassCSPParams{Enabled: true}); err != nil { // axe is no script of the page
 		t.Fatal(err)
 	}
 	p.do(chromedp.Reload())
-	for _, address := range []string{"", "#/nodes/checked/json", "#/locks", "#/locks/locks/checked", "#/queues", "#/queues/queues/checked", "#/config/checked?edit", "#/sessions", "#/sessions/" + id, "#/services", "#/config", "#/config/checked", "#/nodes/none"} {
+	for _, address := range []string{"", "#/nodes/checked/json", "#/locks", "#/locks/locks/checked", "#/queues", "#/queues/queues/checked", "#/queues/queues/checked?job=" + job, "#/config/checked?edit", "#/sessions", "#/sessions/" + id, "#/services", "#/config", "#/config/checked", "#/nodes/none"} {
 		p.visit(address)
 		p.until(`document.querySelector("h1") && !document.body.innerText.includes("Reading…")`)
 		found, err := chromedp.Run(p.ctx, chromedp.Evaluate[[]string](`if (!window.axe) { `+string(axe)+` }
