@@ -276,7 +276,7 @@ func (g *gateways) serveConsole(o *options, port *admin.Listener, s *server.Serv
 		scheme = "https"
 	}
 	g.consoleURL = scheme + "://" + port.Addr() + "/console/"
-	port.Started(s, console.New(console.Config{Gateway: g.console, Remote: !local, CertificateRequired: certified, CheckLogin: func(r *http.Request, user, password string) error {
+	port.Started(s, console.New(console.Config{Gateway: g.console, Remote: !local, AllowAnonymous: o.AllowAnonymous, CertificateRequired: certified, CheckLogin: func(r *http.Request, user, password string) error {
 		from, err := netip.ParseAddrPort(r.RemoteAddr)
 		if err != nil {
 			return err

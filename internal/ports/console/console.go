@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"io/fs"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -24,6 +25,9 @@ const policy = "default-src 'self'; base-uri 'none'; form-action 'none'; frame-a
 type Config struct {
 	Gateway http.Handler // serves requests under /v1/
 	Remote  bool         // other machines can reach it, so a login or certificate is required
+
+	// AllowAnonymous lets requests that a proxy has forwarded do without a login, unless Remote is set.
+	AllowAnonymous bool
 
 	// CheckLogin verifies a user's password.
 	CheckLogin func(r *http.Request, user, password string) error
@@ -100,6 +104,9 @@ func (c *Console) ask(w http.ResponseWriter, r *http.Request) {
 	case c.config.Remote && !loggedIn && certificateOf(r) == nil:
 		refuse(w, http.StatusUnauthorized, "AuthFailed", "Log in to see this cluster.")
 		return
+	case isForwarded(r) && !loggedIn && certificateOf(r) == nil && !c.config.AllowAnonymous:
+		refuse(w, http.StatusUnauthorized, "AuthFailed", "Log in to see this cluster through a proxy, or start the server with --allow-anonymous.")
+		return
 	case !safe && !c.hasToken(r):
 		refuse(w, http.StatusForbidden, "StaleToken", "This port accepts writes only from the console. Applications should use --http-addr.")
 		return
@@ -119,6 +126,16 @@ func (c *Console) ask(w http.ResponseWriter, r *http.Request) {
 		defer stop()
 	}
 	c.config.Gateway.ServeHTTP(formLogin{w}, asked)
+}
+
+// isForwarded reports whether a reverse proxy has marked r. One that adds no header is undetectable.
+func isForwarded(r *http.Request) bool {
+	for name := range r.Header {
+		if strings.HasPrefix(name, "X-Forwarded-") || name == "Forwarded" || name == "X-Real-Ip" || name == "Via" {
+			return true
+		}
+	}
+	return false
 }
 
 const certificateAdvice = "This cluster requires a client certificate. Install one in the browser and open the console over HTTPS, " +

@@ -162,6 +162,20 @@ func TestOtherMachinesNeedALoginOrACertificate(t *testing.T) {
 	b.wants(b.do("GET", "/v1/cluster", ""), 200, "GET")
 }
 
+func TestProxiedRequestNeedsALogin(t *testing.T) {
+	for _, header := range []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Proto", "X-Real-IP", "Via"} {
+		b := &browser{T: t, console: open(false)}
+		b.wants(b.do("GET", "/v1/cluster", "", header, ""), 401, "--allow-anonymous")
+		b.logIn("ann", "right")
+		b.wants(b.do("GET", "/v1/cluster", "", header, "192.0.2.1"), 200, "GET ann")
+
+		for remote, want := range map[bool]int{false: 200, true: 401} {
+			b = &browser{T: t, console: console.New(console.Config{Gateway: http.HandlerFunc(gateway), Remote: remote, AllowAnonymous: true})}
+			b.wants(b.do("GET", "/v1/cluster", "", header, "192.0.2.1"), want, "")
+		}
+	}
+}
+
 func TestConsoleEnforcesCertificatePolicy(t *testing.T) {
 	b := &browser{T: t, console: console.New(console.Config{Gateway: http.HandlerFunc(gateway), CertificateRequired: true})}
 	b.wants(b.do("GET", "/v1/nodes/a", ""), 403, "CertificateRequired")
