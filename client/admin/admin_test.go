@@ -3,6 +3,7 @@ package admin_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -107,6 +108,32 @@ func TestAUserWithARole(t *testing.T) {
 	must(roles.Delete(ctx, "readers"))
 	if all, err := roles.All(ctx); len(all) != 0 || err != nil {
 		t.Errorf("%v: %v", all, err)
+	}
+}
+
+func TestDeletedRoleLeavesItsUsers(t *testing.T) {
+	_, root := start(t)
+	ctx, users, roles := t.Context(), admin.UsersOf(root), admin.RolesOf(root)
+	const path = access.RoleRoot + "/ops"
+	multi := func(ops ...client.Op) error {
+		_, err := root.Multi(ctx, ops...)
+		return err
+	}
+	for name, c := range map[string]struct {
+		remove func() error
+		want   string
+	}{
+		"Delete":   {func() error { return roles.Delete(ctx, "ops") }, "[ops2]"},
+		"its node": {func() error { return multi(client.DeleteOp(path)) }, "[ops2]"},
+		"all":      {func() error { return multi(client.DeleteTreeOp(access.RoleRoot)) }, "[]"},
+		"replaced": {func() error { return multi(client.DeleteOp(path), client.CreateOp(path, nil)) }, "[ops ops2]"},
+	} {
+		err := errors.Join(roles.Put(ctx, "ops"), roles.Put(ctx, "ops2"), users.Put(ctx, "bob", "ops", "ops2"),
+			users.SetPassword(ctx, "bob", client.NewSecret("bobpass")), c.remove(), roles.Put(ctx, "ops"))
+		bob, getErr := users.Get(ctx, "bob")
+		if err := errors.Join(err, getErr); err != nil || fmt.Sprint(bob.Roles) != c.want || bob.Password == "" {
+			t.Errorf("%s: bob has the roles %v, want %s: %v", name, bob.Roles, c.want, err)
+		}
 	}
 }
 
