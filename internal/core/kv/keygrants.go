@@ -64,9 +64,11 @@ func (e *evaluation) grantsLeased(want access.Perms, path string) bool {
 }
 
 // changeLease applies op to the node of a lease. The caller needs either the permission for op, or
-// the permission want on the lease's keys.
+// the permission want on the lease's keys. As in etcd, a reader may hold a lease without keys, because
+// clients grant one even to observe an election.
 func (e *evaluation) changeLease(want access.Perms, op znode.Op) *znode.Error {
-	if e.grantsLeased(want, op.Path) {
+	onlyReads := e.permit(want, e.Leases()) != nil && (e.hasKeyGrant(access.Read) || e.permit(access.Read, e.Keys) == nil)
+	if e.ReaderLeases && onlyReads && !e.Tree.HasLeased(op.Path) || e.grantsLeased(want, op.Path) {
 		return e.doWith(Editor.DoPermitted, op)
 	}
 	return e.do(op)

@@ -30,6 +30,8 @@ type View struct {
 	Floor    znode.Zxid // earlier revisions count as compacted
 	ClockMS  int64      // cluster clock, padded like a node's touch time
 	Election Election   // see [LeaseDeadline]
+
+	ReaderLeases bool // a caller who may read keys can change a lease without keys; since level 17
 }
 
 // Of returns a numeric field of the key at n, or 0 if n is nil.

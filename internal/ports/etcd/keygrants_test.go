@@ -139,7 +139,6 @@ func TestKeyGrantsConfineLeasesAndLocks(t *testing.T) {
 			"list its keys":         errorOf(app.TimeToLive(ctx, theirs, clientv3.WithAttachedKeys())),
 			"revoke a shared lease": errorOf(app.Revoke(ctx, ours)),
 			"revoke as a reader":    errorOf(reader.Revoke(ctx, ours)),
-			"grant as a reader":     errorOf(reader.Grant(ctx, 60)),
 		} {
 			if err != rpctypes.ErrPermissionDenied {
 				t.Errorf("%s: got %v", name, err)
@@ -161,6 +160,28 @@ func TestKeyGrantsConfineLeasesAndLocks(t *testing.T) {
 		token := must(app.Authenticate(ctx, "app", keyGrantPassword)).Token
 		c.wantJSON("/v3/lock/lock", `{"name":"YS8="}`, "200 OK", "Authorization", token)            // a/
 		c.wantJSON("/v3/lock/lock", `{"name":"Yi8="}`, "permission denied", "Authorization", token) // b/
+	})
+}
+
+func TestReaderHoldsALeaseWithoutKeys(t *testing.T) {
+	testKeyGrants(t, 1, func(t *testing.T, c *keyGrantCluster) {
+		writer := c.user("writer", "cdrw %[1]s prefix=")
+		for name, role := range map[string]string{"by-prefix": "r %[1]s prefix=a/", "by-path": "r %[1]s"} {
+			reader := c.user(name, role)
+			if name == "by-path" && c.root != keyspace.Root("") {
+				must(0, admin.UsersOf(c.admin).Put(c.ctx, name, "team.read"))
+			}
+			session := must(concurrency.NewSession(reader))
+			must(reader.KeepAliveOnce(c.ctx, session.Lease()))
+			c.wantError(errorOf(reader.Put(c.ctx, "a/1", "", clientv3.WithLease(session.Lease()))), rpctypes.ErrPermissionDenied)
+			must(0, session.Close())
+
+			lease := must(reader.Grant(c.ctx, 60)).ID
+			must(writer.Put(c.ctx, "a/1", "", clientv3.WithLease(lease)))
+			c.wantError(errorOf(reader.KeepAliveOnce(c.ctx, lease)), rpctypes.ErrPermissionDenied)
+			c.wantError(errorOf(reader.Revoke(c.ctx, lease)), rpctypes.ErrPermissionDenied)
+		}
+		c.wantError(errorOf(c.user("outsider", "cdrw /elsewhere%.0[1]s").Grant(c.ctx, 60)), rpctypes.ErrPermissionDenied)
 	})
 }
 
