@@ -36,6 +36,10 @@ func (c *caller) vetoWrite(who access.Identity, req *wire.Request) (code wire.Co
 		c.auditRejection(req, wire.CodeNoAuth)
 		return wire.CodeNoAuth, notAdmittedDetail
 	}
+	if detail := c.vetoEarlyCreate(req); detail != "" {
+		c.auditRejection(req, wire.CodeBadArguments)
+		return wire.CodeBadArguments, detail
+	}
 	for _, ops := range [...][]znode.Op{req.Ops, req.Else} {
 		if detail := c.vetoModeChange(ops); detail != "" {
 			c.auditRejection(req, wire.CodeBadArguments)

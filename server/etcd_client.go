@@ -244,6 +244,9 @@ func (c *etcdClient) write(ctx context.Context, op *kv.Op, quorumWait time.Durat
 	}
 	root, body := home.root, op.Append(make([]byte, 0, 64+len(op.Key)+len(op.Value)))
 	outline, cost := c.outlineOf(op, root)
+	if detail := c.vetoEarlyCreate(outline); detail != "" {
+		return nil, etcdError(wire.CodeBadArguments, detail)
+	}
 	c.awaitAudit(outline)
 	if full := c.shed(outline, len(body)); full != "" {
 		return nil, etcdError(wire.CodeThrottled, full)

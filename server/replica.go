@@ -66,6 +66,7 @@ type replica struct {
 	// Copies of the state that can be read without mu.
 	published struct {
 		accessVersion     atomic.Uint64
+		pastImport        atomic.Bool
 		aclChanges        atomic.Uint64
 		zxid, level       atomic.Uint64
 		footprint         atomic.Int64
@@ -141,6 +142,7 @@ func (r *replica) update(f func()) {
 	p.accessVersion.Store(r.st.AccessVersion())
 	p.aclChanges.Store(r.st.Tree().ACLChanges())
 	r.publishMode()
+	r.publishImportWait()
 	observer, _ := r.st.Observes(r.me)
 	p.observer.Store(observer)
 	if id := wire.Cluster(r.st.Cluster()); id != r.clusterID() {

@@ -2,9 +2,9 @@ package server
 
 import "github.com/coxswain-io/coxswain/internal/core/migration"
 
-// A server that replaces ZooKeeper rejects ZooKeeper clients until their data is imported. They
-// would otherwise find an empty tree, and their first write would block the import. The first
-// matching row applies:
+// A server that replaces ZooKeeper rejects ZooKeeper clients, and everybody's creates, until the data
+// is imported. Those clients would otherwise find an empty tree, and the first node would block the
+// import. The first matching row applies:
 //
 //	AwaitImport is not set                           serve
 //	the cluster takes over, or took over             serve, unless the migration forbids it
@@ -15,13 +15,16 @@ import "github.com/coxswain-io/coxswain/internal/core/migration"
 // The rule reads the replicated state and stores nothing, so it holds across restarts.
 
 // mayAwaitImport reports whether none of the first three rows matches the local state.
-func (r *replica) mayAwaitImport() (may bool) {
-	if z := &r.config.ZooKeeper; z.AwaitImport && !z.TakeOver {
-		r.read(func(st *store) {
-			may = st.Migration().Phase == migration.None && (st.ImportUnfinished() || !st.HadNodes())
-		})
+func (r *replica) mayAwaitImport() bool {
+	z := &r.config.ZooKeeper
+	return z.AwaitImport && !z.TakeOver && !r.published.pastImport.Load()
+}
+
+// publishImportWait updates [replica.mayAwaitImport]. The caller holds the state lock.
+func (r *replica) publishImportWait() {
+	if st := &r.st; r.config.ZooKeeper.AwaitImport {
+		r.published.pastImport.Store(st.Migration().Phase != migration.None || st.HadNodes() && !st.ImportUnfinished())
 	}
-	return may
 }
 
 // hasUnimported reports whether the cluster waits for the ZooKeeper data on this server's machine.

@@ -3,8 +3,11 @@ package server
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // checkImported reports whether a ZooKeeper handshake may proceed, by the table in
@@ -26,15 +29,35 @@ func (c *zookeeperConn) checkImported() bool {
 	return false
 }
 
-// unimportedOn returns a server whose ZooKeeper data the cluster waits for, or 0.
-func (c *zookeeperConn) unimportedOn() uint64 {
-	if c.replica.hasUnimported() {
-		return uint64(c.me)
+// vetoEarlyCreate returns why req must wait for the import of ZooKeeper's data, or "". A cluster that
+// has had a node stops waiting, and would serve ZooKeeper's clients an empty tree.
+func (b *backend) vetoEarlyCreate(req *wire.Request) (detail string) {
+	if !b.replica.mayAwaitImport() {
+		return ""
 	}
-	if !c.replica.mayAwaitImport() {
+	creates := func(op znode.Op) bool {
+		return !access.Reserved(op.Path) && slices.Contains([]znode.OpKind{znode.OpCreate, znode.OpIncr, znode.OpReserve}, op.Kind)
+	}
+	if req.Kind != wire.Mirror && !slices.ContainsFunc(req.Ops, creates) && !slices.ContainsFunc(req.Else, creates) {
+		return ""
+	}
+	b.freshness.awaitCurrent() // the import may have just ended; without a quorum, the write fails anyway
+	holder := b.unimportedOn()
+	if holder == 0 {
+		return ""
+	}
+	return fmt.Sprintf("the ZooKeeper data on server %d must be imported first; cox status shows the command, and how to start empty instead", holder)
+}
+
+// unimportedOn returns a server whose ZooKeeper data the cluster waits for, or 0.
+func (b *backend) unimportedOn() uint64 {
+	if b.replica.hasUnimported() {
+		return uint64(b.me)
+	}
+	if !b.replica.mayAwaitImport() {
 		return 0
 	}
-	for _, peer := range c.cluster.Cluster(context.Background()).Servers {
+	for _, peer := range b.cluster.Cluster(context.Background()).Servers {
 		if peer.Report != nil && peer.Report.Unimported {
 			return peer.ID
 		}

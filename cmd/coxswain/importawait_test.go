@@ -3,7 +3,9 @@ package main
 import (
 	"crypto/tls"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,7 +38,7 @@ func writeZooCfg(t *testing.T, root, addr, more string) (file string) {
 }
 
 func TestZooKeeperPortsAwaitImport(t *testing.T) {
-	free, err := ports.Free(4)
+	free, err := ports.Free(5)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +52,7 @@ func TestZooKeeperPortsAwaitImport(t *testing.T) {
 		t.Fatal(err)
 	}
 	flags := []string{
-		"--zookeeper-config", writeZooCfg(t, root, plain, "ssl.clientAuth=none"), "--client-addr", native, "--raft-addr", free[3],
+		"--zookeeper-config", writeZooCfg(t, root, plain, "ssl.clientAuth=none"), "--client-addr", native, "--raft-addr", free[3], "--etcd-addr", free[4],
 		"--zookeeper-secure-addr", secure, "--zookeeper-tls-cert", files.Cert, "--zookeeper-tls-key", files.Key,
 	}
 	command := "import --from-zookeeper-dir " + root + "/zk --servers " + native
@@ -97,6 +99,21 @@ func TestZooKeeperPortsAwaitImport(t *testing.T) {
 	s := launch(t, dir, append([]string{"serve"}, flags...)...)
 	s.await(t, "ZooKeeper clients are rejected")
 	s.await(t, "ready")
+	early, err := client.Dial(t.Context(), client.Config{Servers: []string{native}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer early.Detach()
+	for _, op := range []client.Op{client.CreateOp("/locks/smoke", nil, client.ContainerParents()), client.IncrOp("/n", 1, client.OrCreate())} {
+		if _, err := early.Multi(t.Context(), op); err == nil || !strings.Contains(err.Error(), "must be imported first") {
+			t.Errorf("a write before the import got %v", err)
+		}
+	}
+	if response, err := http.Post("http://"+free[4]+"/v3/kv/put", "application/json", strings.NewReader(`{"key":"YQ=="}`)); err != nil {
+		t.Error(err)
+	} else if body, _ := io.ReadAll(response.Body); response.Body.Close() != nil || !strings.Contains(string(body), "must be imported first") {
+		t.Errorf("an etcd put before the import got %s", body)
+	}
 	expectServing("before the import", false)
 	if _, out := runProgram(t, "import", "--from-etcd", plain, "--servers", native); !strings.Contains(out, "must be imported first") {
 		t.Errorf("an import from etcd prints: %s", out)
