@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
-	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 const (
@@ -25,9 +25,17 @@ const (
 // JoinOp returns the operation that makes a session a member, and the path of the member's node.
 //
 // Unstable: not for applications; it may change in any release.
-func (p *Partitioner) JoinOp(member string) (_ client.Op, node string) {
+func (p *Partitioner) JoinOp(member string) (_ client.Op, node string, _ error) {
 	node = p.memberPath(member)
-	return client.CreateOp(node, []byte(p.signature), client.Ephemeral(), client.ContainerParents()), node
+	return client.CreateOp(node, []byte(p.signature), client.Ephemeral(), client.ContainerParents()), node, p.checkRemoteLimits(1)
+}
+
+func (p *Partitioner) checkRemoteLimits(members int64) error {
+	if n := int64(len(p.partitions)); n > remotePartitionsMax || n*members > remoteBidsMax {
+		return fmt.Errorf("%w: %d partitions and %d members; the limits are %d partitions, and %d for their product",
+			client.ErrTooMany, n, members, remotePartitionsMax, remoteBidsMax)
+	}
+	return nil
 }
 
 // LockPath returns the lock that a partition's owner holds.
@@ -88,12 +96,8 @@ func (p *Partitioner) Assigned(ctx context.Context, wait <-chan struct{}, member
 // each lock that is not free yet to its partition.
 func (p *Partitioner) available(ctx context.Context, member string, known []string) (names []string, awaited map[string]string, err error) {
 	group, _, err := p.c.Exists(ctx, p.membersPath(), local)
-	if err != nil {
+	if err = cmp.Or(err, p.checkRemoteLimits(group.NumChildren)); err != nil {
 		return nil, nil, err
-	}
-	if n := int64(len(p.partitions)); n > remotePartitionsMax || n*group.NumChildren > remoteBidsMax {
-		return nil, nil, fmt.Errorf("%w: %d partitions and %d members; the limits are %d partitions, and %d for their product",
-			client.ErrTooMany, n, group.NumChildren, remotePartitionsMax, remoteBidsMax)
 	}
 	own, err := (&Partitions{of: p, member: member}).readAssigned(ctx)
 	if err != nil {
@@ -116,7 +120,7 @@ func (p *Partitioner) available(ctx context.Context, member string, known []stri
 		}
 		for i, result := range results {
 			switch {
-			case slices.ContainsFunc(result.Children, isContenderName):
+			case slices.ContainsFunc(result.Children, isContender):
 				delete(own, awaited[batch[i]])
 			case result.Err == nil, errors.Is(result.Err, client.ErrNoNode), errors.Is(result.Err, client.ErrNoAuth):
 				// An unreadable lock must not hold up the others. Acquiring it reports the error.
@@ -127,9 +131,4 @@ func (p *Partitioner) available(ctx context.Context, member string, known []stri
 		}
 	}
 	return slices.Sorted(maps.Keys(own)), awaited, nil
-}
-
-func isContenderName(name string) bool {
-	_, ok := layout.ParseContender(name)
-	return ok
 }

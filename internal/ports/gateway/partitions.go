@@ -73,7 +73,10 @@ func postJoin(r *request) error {
 		return err
 	}
 	defer w.end()
-	op, node := recipes.NewPartitioner(r.client, path, body.Partitions).JoinOp(body.Member)
+	op, node, err := recipes.NewPartitioner(r.client, path, body.Partitions).JoinOp(body.Member)
+	if err != nil {
+		return err
+	}
 	made, err := r.writeOne(op)
 	if err == nil {
 		h := hold{node, made.Stat.Czxid}

@@ -14,6 +14,7 @@ import (
 
 var standardFolders = []string{
 	layout.LocksRoot, layout.ElectionsRoot, layout.SemaphoresRoot, "/leases", layout.ServicesRoot, layout.QueuesRoot, layout.ConfigRoot,
+	layout.PartitionsRoot,
 }
 
 // A scope is the part of a subtree that Find searches. If the root is unreadable, the scope covers
