@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
@@ -345,6 +346,13 @@ func (cf *Config[T]) encode(value T) ([]byte, error) {
 func (cf *Config[T]) decode(data []byte) (T, error) {
 	var value, none T
 	err := json.Unmarshal(data, &value)
+	// JSON Schema and the other languages take 50.0 for an integer, but package json does not.
+	if _, mistyped := errors.AsType[*json.UnmarshalTypeError](err); mistyped {
+		if plain := jsontext.Value(slices.Clone(data)); plain.Format(jsontext.CanonicalizeRawFloats(true)) == nil {
+			value = none
+			err = json.Unmarshal(plain, &value)
+		}
+	}
 	if err == nil {
 		err = cf.validate(value)
 	}

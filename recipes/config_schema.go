@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
@@ -52,7 +53,7 @@ func (cf *Config[T]) Check(ctx context.Context, value T, options ...ConfigSetOpt
 // prepare encodes and checks the value of a change to r. It returns the operations which ensure
 // that the value is stored beside the schema that it was checked against.
 func (cf *Config[T]) prepare(ctx context.Context, r *revision, ch configChange, value T) (data []byte, ops []client.Op, err error) {
-	if nodepath.Name(cf.path) == layout.SchemaName {
+	if strings.Contains(cf.path+"/", "/"+layout.SchemaName+"/") {
 		return nil, nil, fmt.Errorf("%w: the name %s is reserved for a config's schema", client.ErrBadArguments, layout.SchemaName)
 	}
 	schema, path := r.schema, schemaPath(cf.path)
@@ -70,7 +71,11 @@ func (cf *Config[T]) prepare(ctx context.Context, r *revision, ch configChange, 
 		case schema != nil && r.schema != nil: // keep the node, and so its ACL
 			ops = append(ops, client.SetOp(path, schema))
 		case schema != nil:
-			ops = append(ops, client.CreateOp(path, schema))
+			create, err := cf.createSchemaOp(ctx, r, schema)
+			if err != nil {
+				return nil, nil, err
+			}
+			ops = append(ops, create)
 		case r.schema != nil:
 			ops = append(ops, client.DeleteTreeOp(path))
 		}
@@ -79,6 +84,16 @@ func (cf *Config[T]) prepare(ctx context.Context, r *revision, ch configChange, 
 		return nil, nil, err
 	}
 	return data, ops, cf.conforms(ctx, schema, data)
+}
+
+// createSchemaOp gives a new schema the config's ACL, because whoever can edit the schema can make
+// readers fall back to an older version.
+func (cf *Config[T]) createSchemaOp(ctx context.Context, r *revision, schema []byte) (client.Op, error) {
+	if r.stat.Mzxid == 0 {
+		return client.CreateOp(schemaPath(cf.path), schema), nil
+	}
+	list, _, err := cf.c.ACL(ctx, cf.path)
+	return client.CreateOp(schemaPath(cf.path), schema, client.WithACL(list)), err
 }
 
 // compactSchema returns the text of a schema as it is stored, or nil if it is empty.

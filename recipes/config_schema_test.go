@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/recipes"
 )
@@ -114,6 +116,47 @@ func TestConfigReadersAgreeOnLastValidValue(t *testing.T) {
 	defer started.Close()
 	if v, _ := started.Value(); v.Value.Rate != 2 || !errors.Is(started.Err(), recipes.ErrInvalid) {
 		t.Errorf("a new watch: %+v, %v", v, started.Err())
+	}
+}
+
+func TestConfigReadersAgreeAfterADirectWrite(t *testing.T) {
+	for name, c := range map[string]struct {
+		path, data string
+		want       int
+	}{
+		"an empty value":    {"/c", "", 9},
+		"a whole float":     {"/c", `{"rate":7.0}`, 7},
+		"a stricter schema": {"/c/.schema", `{"properties":{"rate":{"maximum":5}}}`, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cf, writer := configs(t)
+			setRate(t, cf, 1, recipes.WithSchema([]byte(rateUpTo10)))
+			setRate(t, cf, 9)
+			running, err := cf.Watch(within(t))
+			must(t, err)
+			defer running.Close()
+			must(t, errorOf(writer.Set(within(t), c.path, []byte(c.data))))
+			started, err := cf.Watch(within(t))
+			must(t, err)
+			defer started.Close()
+			if v, _ := started.Value(); v.Value.Rate != c.want {
+				t.Errorf("a new watch has %+v", v)
+			}
+			for v, changed := running.Value(); v.Value.Rate != c.want; v, changed = running.Value() {
+				done(t, "the running watch", changed)
+			}
+		})
+	}
+}
+
+func TestConfigSchemaGetsTheConfigsACL(t *testing.T) {
+	cf, c := configs(t)
+	setRate(t, cf, 1)
+	list := access.List{{Perms: access.Read | access.Write | access.Create, ID: access.Anyone}}
+	must(t, errorOf(c.SetACL(within(t), "/c", list)))
+	setRate(t, cf, 2, recipes.WithSchema([]byte(rateUpTo10)))
+	if got, _, err := c.ACL(within(t), "/c/.schema"); !slices.Equal(got, list) {
+		t.Errorf("the schema has the ACL %v: %v", got, err)
 	}
 }
 

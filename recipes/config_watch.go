@@ -19,7 +19,9 @@ type ConfigWatch[T any] struct {
 	cancel context.CancelFunc
 	follow sync.WaitGroup // waits for the goroutine
 
-	seen   client.Zxid // zxid of the latest read; owned by the run goroutine
+	seen   client.Zxid             // zxid of the latest read; owned by the run goroutine
+	schema *client.PersistentWatch // nil while there is no schema; owned like seen
+	judged client.Zxid             // mzxid of the schema that the published value was checked against; likewise
 	latest latest[configStatus[T]]
 	done   chan struct{} // closed when the watch stops
 }
@@ -42,10 +44,11 @@ func (cf *Config[T]) Watch(ctx context.Context) (*ConfigWatch[T], error) {
 	w := &ConfigWatch[T]{config: cf, done: make(chan struct{})}
 	if err := w.look(ctx, linearizable); err != nil {
 		events.Close()
+		w.closeSchema()
 		return nil, failed("watch", cf.path, err)
 	}
 	w.ctx, w.cancel = context.WithCancel(detach(ctx))
-	w.follow.Go(func() { w.run(nodeWatch{cf.c, cf.path, events}) })
+	w.follow.Go(func() { w.run(nodeWatch{c: cf.c, path: cf.path, events: events, child: &w.schema}) })
 	return w, nil
 }
 
@@ -88,6 +91,7 @@ func (w *ConfigWatch[T]) run(node nodeWatch) {
 		func(newest client.Event) error { return w.look(w.ctx, client.AtLeast(max(newest.Zxid, w.seen))) },
 		func(err error) { w.show(Versioned[T]{}, failed("watch", node.path, err)) })
 	w.cancel()
+	w.closeSchema()
 	last := w.latest.now()
 	last.err = failed("watch", w.config.path, err)
 	w.latest.amend(last)
@@ -102,18 +106,36 @@ func (w *ConfigWatch[T]) look(ctx context.Context, fresh client.ReadOption) erro
 	if err != nil {
 		return err
 	}
+	// Watch the schema only if there is one, so that other configs cost nothing.
+	if r.schema == nil {
+		w.closeSchema()
+	} else if w.schema == nil || w.schema.Err() != nil {
+		w.closeSchema()
+		if w.schema, err = cf.c.AddWatch(ctx, schemaPath(cf.path)); err != nil {
+			return err
+		}
+		return w.look(ctx, client.AtLeast(r.zxid)) // it may have changed before the watch was set
+	}
 	w.seen = r.zxid
 	v, wrong := cf.versioned(ctx, r)
 	switch {
-	case errors.Is(wrong, ErrInvalid):
+	case errors.Is(wrong, ErrInvalid), errors.Is(wrong, ErrNoVersion): // an emptied node keeps its history
 		if v, err = w.lastGood(ctx, &r); err != nil {
 			return err
 		}
-	case wrong != nil && !errors.Is(wrong, ErrNoVersion):
+	case wrong != nil:
 		return wrong
 	}
+	w.judged = r.schemaZxid
 	w.show(v, failed("watch", cf.path, wrong))
 	return nil
+}
+
+func (w *ConfigWatch[T]) closeSchema() {
+	if w.schema != nil {
+		w.schema.Close()
+		w.schema = nil
+	}
 }
 
 // lastGood returns the newest valid version in r's history if that is newer than the published
@@ -121,6 +143,9 @@ func (w *ConfigWatch[T]) look(ctx context.Context, fresh client.ReadOption) erro
 // version that was overwritten at once.
 func (w *ConfigWatch[T]) lastGood(ctx context.Context, r *revision) (Versioned[T], error) {
 	cf, published := w.config, w.latest.now().value.Zxid
+	if r.schema != nil && r.schemaZxid != w.judged {
+		published = 0 // the new schema may reject it
+	}
 	for _, number := range slices.Backward(r.kept) {
 		e, err := readVersion(ctx, cf.c, cf.path, number)
 		if errors.Is(err, ErrNoVersion) || err == nil && e.stat.Mzxid > r.zxid {

@@ -45,7 +45,7 @@ func (v *Value[T]) Watch(ctx context.Context) (*ValueWatch[T], error) {
 		return nil, failed("watch", v.node.path, err)
 	}
 	ctx, w.cancel = context.WithCancel(detach(ctx))
-	go w.follow(ctx, nodeWatch{v.node.c, v.node.path, events})
+	go w.follow(ctx, nodeWatch{c: v.node.c, path: v.node.path, events: events})
 	return w, nil
 }
 
