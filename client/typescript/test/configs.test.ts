@@ -59,6 +59,7 @@ test("a schema rejects values", async () => {
   assert.deepEqual([await client.configSchema("checked"), await client.getConfig("checked")], [schema, valid]);
   await assert.rejects(client.setConfig("checked", { rate: "many" }), /^InvalidError.*rate.*type/);
   await assert.rejects(client.rollbackConfig("checked", 1), InvalidError);
+  await assert.rejects(client.setConfig("checked", 1, { schema: Promise.resolve(schema) as never }), TypeError);
   await assert.rejects(client.setConfig("checked", 1, { schema: { type: "integr" } }), /^InvalidError.*integr/);
   await client.put("/config/checked", '{"rate":"many"}');
   await assert.rejects(client.getConfig("checked"), InvalidError);
