@@ -4,7 +4,7 @@
 //     cox config set poller '{"seconds": 5}'        # applies at once
 //     cox config set poller '{"seconds": "five"}'   # rejected by the schema
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client, NoNodeError, type Partition, op } from "coxswain";
+import { Client, InvalidError, NoNodeError, type Partition, op } from "coxswain";
 
 const schema = { type: "object", required: ["seconds"], properties: { seconds: { type: "number", minimum: 0.01 } } };
 const member = process.argv[2] ?? "";
@@ -34,8 +34,9 @@ async function poll(shard: Partition): Promise<void> {
 try {
   settings = (await client.getConfig<typeof settings>("poller")).value;
 } catch (error) {
-  if (!(error instanceof NoNodeError)) throw error;
-  await client.setConfig("poller", settings, { schema });
+  // After an invalid direct write of the node, the watch starts from the last valid value.
+  if (error instanceof NoNodeError) await client.setConfig("poller", settings, { schema });
+  else if (!(error instanceof InvalidError)) throw error;
 }
 const shards = Array.from({ length: 12 }, (_, i) => `shard-${i}`);
 await Promise.all([follow(), client.ownPartitions("shards", member, shards, poll, { stop: stopping.signal })]);

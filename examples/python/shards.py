@@ -10,7 +10,7 @@ import contextlib
 import signal
 import sys
 
-from coxswain import NoNode, aio, op
+from coxswain import Invalid, NoNode, aio, op
 
 SCHEMA = {"type": "object", "required": ["seconds"], "properties": {"seconds": {"type": "number", "minimum": 0.01}}}
 settings = {"seconds": 1.0}
@@ -34,6 +34,8 @@ async def main() -> None:
     async with aio.Client() as client, asyncio.TaskGroup() as tasks:
         try:
             settings.update((await client.get_config("poller")).value)
+        except Invalid:  # someone has written the node directly; the watch starts from the last valid value
+            pass
         except NoNode:
             await client.set_config("poller", settings, schema=SCHEMA)
         following = tasks.create_task(follow(client))

@@ -143,4 +143,11 @@ func TestInteropShardExamples(t *testing.T) {
 	s.stop(node)
 	awaitShares(map[string]int{"python 0.5": 12})
 	s.stop(python)
+
+	_, err = s.c.Set(s.ctx, "/config/poller", []byte(`{"seconds": "five"}`))
+	check(t, err)
+	node, python = s.startProgram(nil, "node", "shards.mts", "node2"), s.startProgram(nil, clients.Python(t), "shards.py", "python2")
+	awaitShares(map[string]int{"node2 0.5": 6, "python2 0.5": 6})
+	s.stop(node)
+	s.stop(python)
 }
