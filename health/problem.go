@@ -61,6 +61,7 @@ const (
 	SwitchUnfinished    Code = "switch-unfinished"    // a source is read-only until its switch-over is finished or undone
 	SourceSuperseded    Code = "source-superseded"    // a source is read-only, and not yet a standby of its successor
 	MirrorSplit         Code = "mirror-split"         // a promoted standby and its source both accept writes
+	FailoverUnconfirmed Code = "failover-unconfirmed" // the source of a failover may still accept writes
 	RevocationPending   Code = "revocation-pending"   // access was revoked in a standby, but not in its source
 )
 
@@ -74,7 +75,7 @@ var Codes = []Code{
 	DiskSlow, MemberSilent, CommitsStalled, TaskFailing, MemberBehind, LeaderUnstable, NotReady,
 	CertificateExpires, ClientCertificateExpires, TokenExpires,
 	AuditLogFailing, BackupFailing, MemoryLow, ConnectionsFull, HTTPFull, LimitReached, UnsafeLockMix,
-	MirrorSplit, SwitchUnfinished, SourceSuperseded, PromotionUnfinished, MirrorStalled, MirrorIncomplete, RevocationPending,
+	MirrorSplit, FailoverUnconfirmed, SwitchUnfinished, SourceSuperseded, PromotionUnfinished, MirrorStalled, MirrorIncomplete, RevocationPending,
 }
 
 // Critical reports whether the problem needs immediate attention because client requests are

@@ -49,6 +49,12 @@ var mirrorProblems = []struct {
 			"after a rehearsal, make the promoted copy a standby again (see cox help mirror)",
 		over: "no subtree has two writable copies",
 	},
+	{
+		state: standby.Promoted, code: health.FailoverUnconfirmed, what: "the former source may still accept the writes that a failover has taken over", source: true,
+		do: "when it returns, repeat cox mirror promote --from, unless a running mirror ends this problem; " +
+			"if it is gone for good, run cox mirror source-gone",
+		over: "no failover has an unconfirmed source",
+	},
 }
 
 const (
@@ -116,7 +122,7 @@ func (m *monitor) checkMirrors() {
 	m.checkRevocations(now, records)
 	for _, record := range records {
 		state := standby.StateOf(&record, now)
-		if state == standby.Following || state == standby.Promoted {
+		if state == standby.Following || state == standby.Promoted && !standby.Unconfirmed(&record) {
 			continue
 		}
 		began, known := m.notFollowing[record.Path]

@@ -65,7 +65,7 @@ func (s *Survivor) Census(ctx context.Context, files consensus.TLSFiles) consens
 // Rights returns the server's users and roles.
 func (s *Survivor) Rights() *state.Rights { return s.state.Rights() }
 
-// FindSequential returns the path of a sequential node whose number could repeat, or "".
+// FindSequential returns the path of a node whose children's sequence numbers could repeat, or "".
 func (s *Survivor) FindSequential() string { return s.state.FindSequential("/") }
 
 // SkipCounters advances versions and sequence counters by gap, so that the recovered cluster does

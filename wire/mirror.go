@@ -33,6 +33,10 @@ const (
 	MirroredAccessDetail = readOnlyPrefix + "copy, except for revocations; change users, roles, quotas and namespaces in the writable cluster"
 )
 
+// UnconfirmedProblem is the [MirrorState].Problem of a failover until its source is known to be
+// read-only or is declared gone. It is stored, and must not change.
+const UnconfirmedProblem = "the former source may still accept writes"
+
 // ReadOnlyDetail returns an error detail that explains why the subtree rejects writes and where to
 // send them.
 func (m *MirrorState) ReadOnlyDetail() string {

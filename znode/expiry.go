@@ -61,11 +61,11 @@ func (n *Node) Class() Class {
 	if !n.isTTL() {
 		return PlainClass
 	}
-	switch parent := nodepath.Parent(n.at.path); {
+	switch {
 	case n.isKeyMarker():
 		return KeyClass
 	case n.isRecordIn(layout.ErrorsName), n.isRecordIn(layout.ResultsName),
-		n.Name() == layout.NotDueName && layout.IsItem(parent),
+		layout.IsDelay(n.at.path),
 		n.isLeafIn(layout.OnceResultsName) && strings.HasPrefix(n.Name(), layout.OnceKeyPrefix):
 		return RecordClass
 	}

@@ -21,7 +21,8 @@ type Stamps struct {
 
 // Release is the tree's part of promoting a standby. It turns the nodes that [Tree.Replicate] wrote
 // in the subtree at root into ordinary nodes, starting at the path from. Their lifetimes restart,
-// and their counters advance by gap. Since [feature.Breaks], their zxids are also set to txn.Zxid,
+// except for jobs' delays since [feature.AgedDelays], and their counters advance by gap.
+// Since [feature.Breaks], their zxids are also set to txn.Zxid,
 // because the source cluster may have used their old zxids for other transactions. If there are
 // stamps, Release ends at stamps.To, and takes zxids and the ages of TTL nodes from them. A TTL
 // node without a stamp has then expired in the source. Nodes keep their [Origin], and leases still
@@ -45,6 +46,8 @@ func (t *Tree) Release(txn Txn, root, from string, gap int64, stamps Stamps) Rep
 			n.setOrigin(Origin{DeadlineMS: endedMS})
 		case isLease && stamps.ByPath != nil:
 			n.setOrigin(Origin{DeadlineMS: max(txn.ClockMS+n.extra.ttlMS-stamps.ageMS(old), 1)})
+		case stamps.ByPath == nil && old.isDelay() && txn.Rules.Has(feature.AgedDelays):
+			txn.ageDelay(&n)
 		case !isLease && n.Kind().Expires():
 			x := *n.extra
 			x.touchMS = txn.ClockMS - stamps.ageMS(old)
@@ -77,6 +80,23 @@ func (s Stamps) ageMS(n *Node) int64 {
 		return min(max(d.AgeMS, 0), ttlMS)
 	}
 	return ttlMS
+}
+
+func (n *Node) isDelay() bool { return n.isTTL() && layout.IsDelay(n.at.path) }
+
+// ageDelay counts the wall clock time since the delay node n was written as part of its lifetime.
+// That would be wrong for other TTL nodes, whose latest renewal may have been lost. n must not be in
+// the tree yet.
+func (txn *Txn) ageDelay(n *Node) {
+	x := *n.extra
+	x.touchMS = min(x.touchMS, txn.ClockMS-min(max(txn.TimeMS-n.mtimeMS, 0), x.ttlMS))
+	n.extra = &x
+}
+
+// AgeDelays makes jobs' delays outside standbys account for the time in which the cluster clock was
+// stopped. It reports no changes, so nothing may be watching the tree.
+func (t *Tree) AgeDelays(txn Txn) {
+	t.rewrite("/", func(n *Node) bool { return n.isDelay() && n.extra.touchMS != replicatedMS }, txn.ageDelay)
 }
 
 // SkipCounters adds gap to the versions and sequence counters of the selected nodes in the subtree

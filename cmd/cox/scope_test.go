@@ -98,7 +98,7 @@ var walk = []walkStep{
 var notInWalk = []string{
 	"help", "version", "completion", "history", "redo", "quit", "printwatches",
 	"session", "session create", "session keep", "session end", "login", "user rotate", "sync", "status",
-	"mirror run", "mirror switch", "mirror reset", "mirror promote", "mirror forget",
+	"mirror run", "mirror switch", "mirror reset", "mirror promote", "mirror forget", "mirror source-gone",
 	"queue progress", // it needs a claim; see queuejob.txtar
 }
 

@@ -41,10 +41,14 @@ sequential nodes, choose a --sequence-gap, which may be 0.`,
 				if st.Tree().Get(path) == nil {
 					return fmt.Errorf("the backup does not contain %s", nodepath.Printable(path))
 				}
-				gap, err := skipCounters(c, st, path)
+				if err := requireSequenceGap(c, "the backup", func() string { return st.FindSequential(path) }); err != nil {
+					return err
+				}
+				gap, err := sequenceGap(c)
 				if err != nil {
 					return err
 				}
+				st.SkipCounters(path, gap)
 				ephemerals, err := writeExport(os.Stdout, st, path, gap)
 				if gap > 0 {
 					fmt.Fprintf(os.Stderr, "coxswain: versions and sequence counters above 0 skip %d values\n", gap)
@@ -94,7 +98,7 @@ func writeExport(w io.Writer, st *state.State, root string, gap int64) (ephemera
 		path, stat := node.Path(), node.Stat()
 		n := exportline.Node{
 			Path: nodepath.Relative(path, root), Data: node.Data(), Null: node.Null(), Kind: stat.Kind, TTLMS: stat.TTLMS, ACL: node.ACL(),
-			Counters: usedCounters(node, gap), Key: exportline.KeyOf(path, stat),
+			Counters: usedCounters(node, gap), Key: exportline.KeyOf(path, stat), DueMS: exportline.DueOf(path, stat),
 		}
 		if origin := node.Origin(); origin.Czxid != 0 { // the backup is a standby's
 			n.Key.Created, n.Key.Modified = origin.Czxid, origin.Mzxid

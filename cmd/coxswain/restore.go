@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -45,9 +46,9 @@ Sessions and ephemeral nodes are not restored; existing clients must open new
 sessions. Leased etcd keys get new leases. Never restart a server from the
 old cluster.
 
-If the backup has sequential nodes, choose a --sequence-gap, which may be 0.
-With --replace, the command also stops if the backup has users, tokens or
-permissions that were revoked later, and lists them for --revoke.`,
+The command stops, and suggests the missing options, if sequence numbers
+could repeat, or if the backup may have users, tokens or permissions that
+were revoked later. With --replace, it finds those in the old data.`,
 		Flags: []cli.Flag{
 			configFlag(),
 			envFlag("data-dir", dataDirDefault, "restore into `DIR`, which must be new or empty"),
@@ -59,7 +60,7 @@ permissions that were revoked later, and lists them for --revoke.`,
 			envFlag("zxid-above", "", "continue above this `ZXID` or fence, identical on every server; 0 lets fences fall"),
 			sequenceGapFlag(),
 			&cli.StringFlag{Name: "revoke", Usage: "remove these `RIGHTS,…` from the backup, identical on every server; all removes those that the replaced data lacks"},
-			&cli.StringFlag{Name: "revive", Usage: "with --replace: restore these `RIGHTS,…`, or all, although they were revoked later"},
+			&cli.StringFlag{Name: "revive", Usage: "restore these `RIGHTS,…`, or all, even if they were revoked later"},
 		},
 		OnUsageError: wrongUsage,
 		Action:       func(c *cli.Context) error { return restore(c, stderr) },
@@ -73,6 +74,10 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	floor, err := usertext.Uint(cmp.Or(c.String("zxid-above"), "0"))
 	if err != nil {
 		return usageError{fmt.Errorf("--zxid-above: %w", err)}
+	}
+	gap, err := sequenceGap(c)
+	if err != nil {
+		return err
 	}
 	o, err := localOptions(c)
 	if err != nil {
@@ -88,39 +93,43 @@ func restore(c *cli.Context, stderr *logQueue) error {
 		return err
 	}
 	defer dir.giveToOwner()
-	var replaced znode.Zxid
-	var replacedRights *state.Rights
+	old := new(replacedData)
 	if c.Bool("replace") && dir.hasData {
 		// Load the old data before the backup, so that only one of them is in memory at a time.
-		if replaced, replacedRights, err = checkReplaced(c, o, config); err != nil {
+		if old, err = checkReplaced(c, o, config); err != nil {
 			return err
 		}
 	}
-	if o.Join && len(o.Members) == 0 {
+	if o.Join && len(o.Members) == 0 && old.membersQuestion == nil {
 		return errRestoreJoins
 	}
 	if config.OutdatedMembers, err = overriddenMembers(c); err != nil {
 		return err
 	}
 	if floor == 0 && c.IsSet("zxid-above") {
-		replaced = 0
+		old.zxid = 0
 	}
 	var header backup.Header
 	var st *state.State
 	err = withBackupFile(c.Args().First(), func(file io.Reader) (err error) {
-		header, st, err = backup.ReadState(file)
+		var head bytes.Buffer // the file may be a pipe
+		if b, err := backup.NewReader(io.TeeReader(file, &head)); err == nil && c.Bool("replace") {
+			old.traceBack(config.DataDir, b.Header)
+		}
+		header, st, err = backup.ReadState(io.MultiReader(&head, file))
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	// Report every missing decision at once, because each attempt loads the data twice.
-	revoked, rightsErr := keepRevocations(c, st, replacedRights)
-	gap, gapErr := skipCounters(c, st, "/")
+	revoked, rightsErr := keepRevocations(c, st, old)
+	gapErr := askSequenceGap(c, "the cluster", func() string { return cmp.Or(st.FindSequential("/"), old.sequential) })
 	st.RaiseZxid(znode.Zxid(floor))
-	if err := errors.Join(rightsErr, gapErr, keepFences(st, replaced, config)); err != nil {
+	fencesErr := keepFences(st, old.zxid, config.DataDir, len(config.Members) > 1 || old.membersQuestion != nil)
+	if err := askOnce(c, old.membersQuestion, rightsErr, gapErr, fencesErr); err != nil {
 		return err
 	}
+	st.SkipCounters("/", gap)
 	if c.Bool("replace") && dir.hasData {
 		if err := dir.moveDataAside(); err != nil {
 			return err
@@ -141,45 +150,20 @@ func restoreConfig(c *cli.Context, o *options) server.Config {
 	return config
 }
 
-// checkReplaced returns the zxid and the rights of the data that a restore replaces, or warns if that
-// data is unreadable. It refuses to create a single-server cluster while the replaced data's
-// cluster is still running. A multi-server restore detects that later, when it first contacts its
-// peers.
-func checkReplaced(c *cli.Context, o *options, config server.Config) (znode.Zxid, *state.Rights, error) {
-	dir := config.DataDir
-	old, err := openReplaced(dir)
-	if err != nil {
-		fmt.Fprintf(os.Stderr, "coxswain: cannot compare fences with the data in %s; if they were higher, restore with --zxid-above. "+
-			"Rights that were revoked after the backup return, unless --revoke names them (%v)\n", dir, err)
-		return 0, nil, nil
-	}
-	defer old.Close()
-	if err := checkConfiguredMembers(c, o, old); err != nil {
-		return 0, nil, err
-	}
-	if len(config.Members) <= 1 && !c.Bool("force") {
-		switch census := o.census(c.Context, old); {
-		case census.Majority():
-			return 0, nil, fmt.Errorf("nothing was changed: the data in %s belongs to a cluster that has a majority with this server and the running ones (%s), "+
-				"so there would be two clusters. Stop them first, or start this server again; --force restores anyway", dir, idsText(census.Running))
-		case census.PossibleMajority():
-			return 0, nil, silentPeersError(census)
-		}
-	}
-	return old.Zxid, old.Rights(), nil
-}
-
 // keepFences ensures that the restored cluster's zxids, which serve as fencing tokens, continue
 // above those of the replaced data. For a single server it raises the zxid if necessary. With
-// several servers it fails instead, because all must be restored to the same state, so the operator
+// several servers it asks instead, because all must be restored to the same state, so the operator
 // must choose a common --zxid-above.
-func keepFences(st *state.State, replaced znode.Zxid, config server.Config) error {
+func keepFences(st *state.State, replaced znode.Zxid, dir string, severalServers bool) error {
 	first := st.FirstZxid(time.Now().UnixMilli())
 	switch {
 	case first > replaced:
-	case len(config.Members) > 1:
-		return fmt.Errorf("nothing was changed: the data in %s has reached zxid %d, but this backup would continue at about %d, so fences would fall. "+
-			"Restore every server with the same --zxid-above, such as %[2]d; --zxid-above 0 accepts lower fences", config.DataDir, uint64(replaced), uint64(first))
+	case severalServers:
+		return &question{
+			fmt.Sprintf("the data in %s has reached zxid %d, but this backup would continue at about %d, so fences would fall. "+
+				"Restore every server with the same --zxid-above, such as %[2]d; --zxid-above 0 accepts lower fences", dir, uint64(replaced), uint64(first)),
+			map[string]string{"zxid-above": fmt.Sprint(uint64(replaced))},
+		}
 	default:
 		st.RaiseZxid(replaced)
 	}

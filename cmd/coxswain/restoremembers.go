@@ -35,9 +35,12 @@ func checkConfiguredMembers(c *cli.Context, o *options, old *server.Survivor) er
 		return fmt.Errorf("nothing was changed: server %d is not a voter. Restore the voters (%s), and then add it as a new server; "+
 			"or include it in --members on every server", o.ID, peerquery.FormatMembers(voters))
 	}
-	return fmt.Errorf("nothing was changed: %s does not list the members that the data in %s has. "+
-		"Restore every server with its own --config and the same list; to keep the data's, add --members %s",
-		o.configFile, o.DataDir, peerquery.FormatMembers(voters))
+	members := peerquery.FormatMembers(voters)
+	return &question{
+		fmt.Sprintf("%s does not list the members that the data in %s has. "+
+			"Restore every server with its own --config and the same list; to keep the data's, add --members %s", o.configFile, o.DataDir, members),
+		map[string]string{"members": members},
+	}
 }
 
 // overriddenMembers returns the member list from the server's settings if the --members flag of

@@ -20,36 +20,37 @@ const allRights = "all"
 var commas = strings.NewReplacer(",", "%2C")
 
 // keepRevocations removes the rights that --revoke names from the backup's state st, and returns their
-// names. It fails if the replaced data, which may be nil, shows a revocation that neither --revoke nor
-// --revive names. It cannot decide that by itself: the restore may be meant to undo the deletion of a
-// user, and servers whose old data differs must still be restored to the same state.
-func keepRevocations(c *cli.Context, st *state.State, replaced *state.Rights) ([]string, error) {
+// names. It returns a [question] if the replaced data shows a revocation that neither --revoke nor
+// --revive names, or if it cannot show them all. It cannot decide by itself: the restore may be meant
+// to undo the deletion of a user, and servers whose old data differs must still be restored to the
+// same state.
+func keepRevocations(c *cli.Context, st *state.State, old *replacedData) ([]string, error) {
 	list := func(flag string) []string {
 		return slices.DeleteFunc(strings.Split(c.String(flag), ","), func(name string) bool { return name == "" })
 	}
 	revoke, revive := list("revoke"), list("revive")
 	revokeAll, reviveAll := slices.Contains(revoke, allRights), slices.Contains(revive, allRights)
+	unknown := !old.followsBackup && st.Access().HasUsers() && len(revoke)+len(revive) == 0
 	revoke = slices.DeleteFunc(revoke, func(name string) bool { return name == allRights })
 	switch {
 	case revokeAll && reviveAll, slices.ContainsFunc(revoke, func(name string) bool { return slices.Contains(revive, name) }):
 		return nil, usageError{errors.New("--revoke and --revive name the same right")}
-	case revokeAll && replaced == nil:
-		return nil, errors.New("nothing was changed: --revoke all needs --replace and the old data; name the rights instead")
+	case revokeAll && !old.followsBackup:
+		return nil, errors.New("nothing was changed: --revoke all needs --replace and data from after the backup; name the rights instead")
 	}
-	var undecided []string
-	if rights := st.Rights(); rights.Precedes(replaced) {
-		for _, name := range rights.MissingFrom(replaced, time.Now().UnixMilli()) {
-			if name = commas.Replace(name); !slices.Contains(revoke, name) && !slices.Contains(revive, name) {
-				undecided = append(undecided, name)
-			}
-		}
+	var certain, doubtful []string
+	rights := st.Rights()
+	for _, later := range old.rights {
+		revoked, perhaps := rights.MissingFrom(later, time.Now().UnixMilli())
+		certain, doubtful = append(certain, revoked...), append(doubtful, perhaps...)
 	}
-	switch {
+	certain = undecided(certain, slices.Concat(revoke, revive))
+	doubtful = undecided(doubtful, slices.Concat(revoke, revive, certain))
+	switch suggested := slices.Concat(revoke, certain, doubtful); {
 	case revokeAll:
-		revoke = append(revoke, undecided...)
-	case len(undecided) > 0 && !reviveAll:
-		return nil, fmt.Errorf("nothing was changed: the backup has rights that were revoked later. To keep them revoked, restore every server with\n"+
-			"  --revoke '%s'\nTo bring some back, name those in --revive instead", strings.ReplaceAll(strings.Join(slices.Concat(revoke, undecided), ","), "'", `'\''`))
+		revoke = suggested
+	case !reviveAll && (unknown || len(suggested) > len(revoke)):
+		return nil, rightsQuestion(certain, doubtful, suggested, !old.followsBackup)
 	}
 	found := map[string]bool{}
 	for _, name := range revoke {
@@ -67,4 +68,34 @@ func keepRevocations(c *cli.Context, st *state.State, replaced *state.Rights) ([
 		err = fmt.Errorf("nothing was changed: --revoke: the backup has no right named %q", revoke[i])
 	}
 	return revoke, err
+}
+
+// undecided returns the sorted and escaped names that are not among decided.
+func undecided(names, decided []string) (open []string) {
+	for _, name := range names {
+		if name = commas.Replace(name); !slices.Contains(decided, name) {
+			open = append(open, name)
+		}
+	}
+	slices.Sort(open)
+	return slices.Compact(open)
+}
+
+func rightsQuestion(certain, doubtful, suggested []string, unknown bool) *question {
+	var sentences []string
+	if len(certain) > 0 {
+		sentences = append(sentences, "the backup has rights that were revoked later: "+strings.Join(certain, ", "))
+	}
+	if len(doubtful) > 0 {
+		sentences = append(sentences, "the data from an earlier restore lacks rights that it may never have had: "+strings.Join(doubtful, ", "))
+	}
+	if unknown {
+		sentences = append(sentences, "without --replace and data from after the backup, restore cannot tell which of its users, tokens "+
+			"and permissions were revoked since")
+	}
+	text := strings.Join(sentences, "; ")
+	if len(suggested) == 0 {
+		return &question{text + ". Name them in --revoke, as in 'user bob,user web token ci'; --revive all restores every right", map[string]string{"revive": allRights}}
+	}
+	return &question{text + ". --revoke removes a right; to restore it, name it in --revive instead", map[string]string{"revoke": strings.Join(suggested, ",")}}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,9 +14,13 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
+	"github.com/coxswain-io/coxswain/internal/core/revocation"
+	"github.com/coxswain-io/coxswain/internal/core/state"
+	"github.com/coxswain-io/coxswain/internal/service/backup"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/server"
 	"github.com/coxswain-io/coxswain/server/servertest"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // A restoreSite is a server whose data a test backs up, changes and restores.
@@ -72,7 +77,6 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 	s.cluster.Stop(0)
 	old, err := server.OpenSurvivor(s.dir, zerolog.Nop())
 	s.must(err)
-	oldRights := old.Rights()
 	s.must(old.Close())
 
 	const listed = "anonymous access,role app w /a%2Cb,user gone,user web token leaked"
@@ -101,10 +105,10 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 		}
 		restored, err := server.OpenSurvivor(dir, zerolog.Nop())
 		s.must(err)
-		if got := restored.Rights().MissingFrom(oldRights, 0); !slices.Equal(got, test.revived) {
+		if got := rightsOnlyIn(t, restored, old); !slices.Equal(got, test.revived) {
 			t.Errorf("%q has revived %q, want %q", test.flags, got, test.revived)
 		}
-		if got := oldRights.MissingFrom(restored.Rights(), 0); test.status == 0 && slices.ContainsFunc(got, func(name string) bool { return name != "user web token new" }) {
+		if got := rightsOnlyIn(t, old, restored); test.status == 0 && slices.ContainsFunc(got, func(name string) bool { return name != "user web token new" }) {
 			t.Errorf("%q has lost %q", test.flags, got)
 		}
 		s.must(restored.Close())
@@ -127,9 +131,76 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 	expectProgram(t, 1, "name the rights", "restore", early, "--data-dir", t.TempDir(), "--revoke", "all")
 	expectProgram(t, 0, "stay revoked", "restore", early, "--data-dir", t.TempDir(), "--revoke", listed)
 
-	// An unrelated cluster has revoked nothing.
+	// Neither an empty directory nor an unrelated cluster shows what was revoked.
 	other, _ := stoppedWithBackup(t)
-	expectProgram(t, 0, "", "restore", early, "--replace", "--data-dir", other)
+	for _, dir := range []string{t.TempDir(), other} {
+		expectProgram(t, 1, "--replace --revive all", "restore", early, "--replace", "--data-dir", dir)
+		expectProgram(t, 0, "", "restore", early, "--replace", "--data-dir", dir, "--revive", "all")
+	}
+}
+
+// rightsOnlyIn returns the rights that a has and b lacks, whatever their histories.
+func rightsOnlyIn(t *testing.T, a, b *server.Survivor) (names []string) {
+	var states [2]*state.State
+	for i, s := range []*server.Survivor{a, b} {
+		var file bytes.Buffer
+		_, err := s.Backup(t.Context(), &file, "test")
+		if err == nil {
+			_, states[i], err = backup.ReadState(&file)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !states[0].Access().Required() && states[1].Access().Required() {
+		names = append(names, "anonymous access")
+	}
+	states[0].Tree().Walk(access.Root, "", func(n *znode.Node) bool {
+		name := revocation.OfRecord(n.Path())
+		if other := states[1].Tree().Get(n.Path()); other != nil && name != "" {
+			names = append(names, revocation.Missing(n.Path(), n.Data(), other.Data(), 0)...)
+		} else if name != "" && !strings.HasPrefix(name, "role pay") { // the namespace was deleted
+			names = append(names, name)
+		}
+		return true
+	})
+	slices.Sort(names)
+	return names
+}
+
+func TestSecondRestoreAsksOnceAndOnlyAboutRevokedRights(t *testing.T) {
+	t.Parallel()
+	s, ctx := startRestoreSite(t), t.Context()
+	users, namespaces := admin.UsersOf(s.root), admin.NamespacesOf(s.root)
+	s.must(users.Put(ctx, "web"), users.Put(ctx, "bob"), namespaces.Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay"}, PublishDNS: true}))
+	monday := s.backUp()
+	_, err := users.NewToken(ctx, "web", "ci", time.Hour)
+	s.must(err, users.Put(ctx, "carol"), users.Put(ctx, "dave"))
+	tuesday := s.backUp()
+	_, _, err = s.root.Create(ctx, "/id-", nil, client.Sequential())
+	s.must(err, users.Delete(ctx, "dave"))
+	_, err = s.root.Set(ctx, access.NamespaceRoot+"/pay", []byte("dns off\n"))
+	s.must(err, s.root.Close(ctx))
+	s.cluster.Stop(0)
+
+	dir := filepath.Join(t.TempDir(), "data")
+	s.must(copyServerFiles(s.dir, dir))
+	place := []string{"--data-dir", dir, "--raft-addr", freeAddrs(t, 1)[0]}
+	restore := func(file string, flags ...string) []string {
+		return slices.Concat([]string{"restore", file, "--replace"}, place, flags)
+	}
+	expectProgram(t, 0, "", restore(monday, "--sequence-gap", "0", "--revoke", "user bob,namespace pay dns")...)
+	startCommand(t, dir, append([]string{"serve"}, place...)...).stop(t)
+
+	const listed = "namespace pay dns,user bob,user dave"
+	command := "  coxswain restore " + tuesday + " " + strings.Join(place, " ") + " --replace --sequence-gap 1000000 --revoke '" + listed + "'"
+	expectProgram(t, 1, command, restore(tuesday)...)
+	expectProgram(t, 0, "stay revoked", restore(tuesday, "--sequence-gap", "1000000", "--revoke", listed)...)
+
+	// Without the data that the first restore moved aside, later revocations are unknown.
+	elsewhere := filepath.Join(t.TempDir(), "data")
+	s.must(copyServerFiles(asidesOf(dir)[0], elsewhere))
+	expectProgram(t, 1, "revoked later: namespace pay dns, user bob; without --replace", "restore", tuesday, "--replace", "--data-dir", elsewhere)
 }
 
 func copyServerFiles(from, to string) error {
@@ -148,7 +219,9 @@ func TestRestoreNeedsGapForSequentialNodes(t *testing.T) {
 	s.must(lockErr, semaphoreErr, queueErr, err)
 	expectProgram(t, 0, "sequence numbers are unchanged", "restore", s.backUp(), "--data-dir", t.TempDir())
 
-	_, _, err = s.root.Create(ctx, "/ids/id-", nil, client.Sequential(), client.Parents())
+	id, _, err := s.root.Create(ctx, "/ids/id-", nil, client.Sequential(), client.Parents())
+	s.must(err)
+	_, err = s.root.Multi(ctx, client.DeleteOp(id), client.CreateOp("/ids/other", nil))
 	s.must(err)
 	file := s.backUp()
 	for _, command := range [][]string{{"restore", file}, {"backup", "extract", file, "/ids"}} {
@@ -158,7 +231,7 @@ func TestRestoreNeedsGapForSequentialNodes(t *testing.T) {
 			}
 			return append(command, "--data-dir", t.TempDir())
 		}
-		expectProgram(t, 1, "sequential nodes, such as /ids/id-0000000000,", dir()...)
+		expectProgram(t, 1, "sequential nodes, such as under /ids,", dir()...)
 		expectProgram(t, 0, "", append(dir(), "--sequence-gap", "0")...)
 	}
 	if status, text := runProgram(t, "backup", "extract", file, "/queue"); status != 0 || !strings.Contains(text, `{"end":`) {

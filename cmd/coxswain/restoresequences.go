@@ -26,26 +26,27 @@ func sequenceGap(c *cli.Context) (int64, error) {
 	return gap, nil
 }
 
-// skipCounters applies --sequence-gap to the subtree at root of a backup, and returns the gap.
-func skipCounters(c *cli.Context, st *state.State, root string) (int64, error) {
-	if err := requireSequenceGap(c, "the backup", func() string { return st.FindSequential(root) }); err != nil {
-		return 0, err
-	}
-	gap, err := sequenceGap(c)
-	st.SkipCounters(root, gap)
-	return gap, err
-}
-
-// requireSequenceGap requires the flag if find returns a sequential node of source, because neither
-// choice suits every program and a gap cannot be undone.
-func requireSequenceGap(c *cli.Context, source string, find func() string) error {
+// askSequenceGap returns a [question] if the flag is missing and find returns a parent of sequential
+// nodes in source, because neither choice suits every program and a gap cannot be undone.
+func askSequenceGap(c *cli.Context, source string, find func() string) error {
 	if c.IsSet("sequence-gap") {
 		return nil
 	}
-	path := find()
-	if path == "" {
+	parent := find()
+	if parent == "" {
 		return nil
 	}
-	return fmt.Errorf("nothing was changed: %s has sequential nodes, such as %s, so the numbers of lost writes could be issued again. "+
-		"Add --sequence-gap 1000000 to skip them, or --sequence-gap 0 if your programs store versions or need small numbers", source, nodepath.Printable(path))
+	return &question{
+		fmt.Sprintf("%s may have had sequential nodes, such as under %s, so the numbers of lost writes could be issued again. "+
+			"Add --sequence-gap 1000000 to skip them, or --sequence-gap 0 if your programs store versions or need small numbers", source, nodepath.Printable(parent)),
+		map[string]string{"sequence-gap": "1000000"},
+	}
+}
+
+// requireSequenceGap is like askSequenceGap, for a command that asks nothing else.
+func requireSequenceGap(c *cli.Context, source string, find func() string) error {
+	if err := askSequenceGap(c, source, find); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	return nil
 }

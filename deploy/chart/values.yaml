@@ -93,6 +93,7 @@ restore:
   # For --sequence-gap, which a backup or survivor with sequential nodes needs. It may be 0.
   sequenceGap: ""
   # For restore --revoke and --revive: lists of the rights that the restore pods' logs name, or [all].
+  # New volumes need one of them.
   revoke: []
   revive: []
   # The number of the pod from which to recover after quorum loss.

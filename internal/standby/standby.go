@@ -31,7 +31,7 @@ var States = []State{Following, Stalled, Resynchronizing, Promoting, Promoted, S
 // StateOf returns the state of m at the time now.
 func StateOf(m *wire.MirrorState, now time.Time) State {
 	switch lag, known := Lag(m, now); {
-	case m.Phase == wire.MirrorPromoted && m.Problem != "":
+	case m.Phase == wire.MirrorPromoted && m.Problem != "" && !Unconfirmed(m):
 		return Split
 	case m.Phase == wire.MirrorPromoted:
 		return Promoted
@@ -47,6 +47,12 @@ func StateOf(m *wire.MirrorState, now time.Time) State {
 		return Stalled
 	}
 	return Following
+}
+
+// Unconfirmed reports whether m is the record of a failover whose source is not yet known to be
+// read-only or gone.
+func Unconfirmed(m *wire.MirrorState) bool {
+	return m.Phase == wire.MirrorPromoted && m.Problem == wire.UnconfirmedProblem
 }
 
 // Lag returns the age of the oldest source write that a standby may lack. It is unknown before the

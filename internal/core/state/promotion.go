@@ -38,7 +38,10 @@ func (s *State) checkFence(caller *access.Caller, path string, z znode.Zxid) *zn
 // The last step makes the subtree writable.
 func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorCommand) *znode.Error {
 	if m.Phase == wire.MirrorPromoted {
-		m.Failover = m.Failover || c.Failover
+		if c.Failover && !m.Failover {
+			m.Failover = true
+			s.doubtSource(m)
+		}
 		return nil
 	}
 	if err := s.checkStamps(txn, m, c); err != nil {
@@ -96,9 +99,18 @@ func (s *State) promote(txn znode.Txn, m *wire.MirrorState, c *wire.MirrorComman
 		// In a switch-over, the stamps have already put the keys in order.
 		s.skipTo(s.tree.Adopt(txn, m.Path, c.Order == 0))
 		m.Phase, m.Revoked = wire.MirrorPromoted, nil
+		s.doubtSource(m)
 		s.breakHistory(Promoted, m.Path, s.zxid)
 	}
 	return nil
+}
+
+// doubtSource records that the source of a failover may still be writable. [wire.MirrorReportSplit]
+// replaces or clears that problem.
+func (s *State) doubtSource(m *wire.MirrorState) {
+	if m.Failover && m.Problem == "" && s.has(feature.OpenSplits) {
+		m.Problem = wire.UnconfirmedProblem
+	}
 }
 
 // ResumeFloor returns the lowest zxid from which a client may resume on path; an earlier one may

@@ -33,23 +33,44 @@ func (s *State) SkipCounters(root string, gap int64) {
 	}
 }
 
-// FindSequential returns the path of a node in the subtree at root whose number a restore could issue
-// again, or "". That is a node whose name ends with a number that its parent's counter has passed,
-// unless it belongs to a recipe or a standby.
-func (s *State) FindSequential(root string) (path string) {
+// FindSequential returns the path of a node in the subtree at root whose children's sequence numbers
+// a restore could issue again, or "". It ignores recipes and standbys.
+func (s *State) FindSequential(root string) (parent string) {
+	if path := s.marks.sequential; path != "" && nodepath.Within(nodepath.Parent(path), root) && s.hasOwnNumbers(path) {
+		return nodepath.Parent(path)
+	}
 	s.tree.WalkFrom(root, root, func(n *znode.Node) bool {
-		name := n.Name()
-		number, err := strconv.ParseUint(name[max(len(name)-layout.SequenceDigits, 0):], 10, 64)
-		if err != nil || len(name) < layout.SequenceDigits || int64(number) >= s.tree.Get(nodepath.Parent(n.Path())).Created() {
-			return true
+		switch path := n.Path(); {
+		case s.looksSequential(n) && !isRecipeNode(n) && s.hasOwnNumbers(path):
+			parent = nodepath.Parent(path)
+		// The mark misses ephemeral, imported and mirrored nodes, and those of earlier levels.
+		case n.Kind() == znode.Persistent && n.Created() > 0 && n.Stat().NumChildren == 0 && !isServiceParent(path) && s.hasOwnNumbers(path):
+			parent = path
 		}
-		_, isKey := keyspace.Of(n.Path())
-		if !isKey && !keyspace.IsLease(n.Path()) && !access.Reserved(n.Path()) && s.readOnlyAt(n.Path()) == nil && !isRecipeNode(n) {
-			path = n.Path()
-		}
-		return path == ""
+		return parent == ""
 	})
-	return path
+	return parent
+}
+
+// looksSequential reports whether n's name ends with a number that its parent's counter has passed.
+func (s *State) looksSequential(n *znode.Node) bool {
+	name := n.Name()
+	number, err := strconv.ParseUint(name[max(len(name)-layout.SequenceDigits, 0):], 10, 64)
+	return err == nil && len(name) >= layout.SequenceDigits && int64(number) < s.tree.Get(nodepath.Parent(n.Path())).Created()
+}
+
+// hasOwnNumbers reports whether the node at path belongs to a program, and not to the service, the
+// etcd port or a standby.
+func (s *State) hasOwnNumbers(path string) bool {
+	_, isKey := keyspace.Of(path)
+	return !isKey && !keyspace.IsLease(path) && !access.Reserved(path) && s.readOnlyAt(path) == nil
+}
+
+// isServiceParent reports whether the node at path gets children in the normal operation of recipes,
+// namespaces or the etcd port.
+func isServiceParent(path string) bool {
+	above := nodepath.Parent(path)
+	return path == "/" || path == access.NamespaceParent || above == access.NamespaceParent || layout.MayHoldItems(above) || keyspace.IsRoot(above)
 }
 
 // isRecipeNode reports whether n, whose name ends with a number, belongs to a recipe. Recipes do not
@@ -84,7 +105,10 @@ func (s *State) SkipItemIDs() {
 
 // RaiseZxid raises the zxid to at least z, so that a cluster restored from s with [State.Refound]
 // continues above z.
-func (s *State) RaiseZxid(z znode.Zxid) { s.zxid = max(s.zxid, z) }
+func (s *State) RaiseZxid(z znode.Zxid) {
+	s.markAncestor()
+	s.zxid = max(s.zxid, z)
+}
 
 // FirstZxid returns the zxid at which a cluster restored from s with [State.Refound] continues, if
 // it first starts at wall clock time nowMS.
@@ -98,6 +122,7 @@ func (s *State) Refound() error {
 	if s.zxid > zxidMax {
 		return errZxidsUsedUp
 	}
+	s.markAncestor()
 	s.zxid++
 	s.refounding, s.positions, s.etcd.writes = true, nil, nil
 	s.election.term = 0 // the new log counts its own terms
@@ -135,6 +160,9 @@ func (s *State) finishRefounding() {
 		// Give the TTL nodes new zxids, because a write that the backup lacks may have passed such
 		// a node to another owner (rule H-3).
 		s.tree.RenumberTTLNodes(s.zxid)
+	}
+	if s.has(feature.AgedDelays) {
+		s.tree.AgeDelays(s.txn(0))
 	}
 	s.refounding = false
 	s.refoundCluster()

@@ -19,34 +19,44 @@ const anonymousRight = "anonymous access"
 // Rights holds the users and roles of a state, so that a restore can compare its backup with the data
 // that it replaces after that data has been unloaded.
 type Rights struct {
-	cluster wire.Cluster
-	zxid    znode.Zxid
+	lineage []ancestor // the state's known ancestors, followed by the state itself
 	mode    access.Mode
-	mirrors []string          // the roots of the subtrees that a mirror can close
-	records map[string][]byte // by path
+	mirrors []string               // the roots of the subtrees that a mirror can close
+	records map[string]rightRecord // by path, including the records' parents
 
 	namespaceRoles map[string]bool // by path
 }
 
+type rightRecord struct {
+	data []byte
+	znode.Stat
+}
+
 // Rights returns the current users and roles.
 func (s *State) Rights() *Rights {
-	r := &Rights{cluster: wire.Cluster(s.cluster), zxid: s.zxid, mode: s.Access().Mode(), records: map[string][]byte{}}
+	r := &Rights{mode: s.Access().Mode(), records: map[string]rightRecord{}, namespaceRoles: map[string]bool{}}
+	r.lineage = append(slices.Clone(s.marks.ancestors), ancestor{s.cluster, s.zxid})
 	for i := range s.mirrors {
 		r.mirrors = append(r.mirrors, s.mirrors[i].Path)
 	}
-	r.namespaceRoles = map[string]bool{}
 	for n := range s.Namespaces("") {
 		r.namespaceRoles[nodepath.Join(access.RoleRoot, n.Name)] = true
 		r.namespaceRoles[nodepath.Join(access.RoleRoot, n.ReaderRole())] = true
 	}
-	for _, n := range s.rightRecords() {
-		r.records[n.Path()] = n.Data()
+	nodes := s.recordsIn(access.NamespaceRoot, access.RoleRoot, access.UserRoot)
+	for _, path := range []string{access.Root, access.RoleRoot, access.UserRoot} {
+		if n := s.tree.Get(path); n != nil {
+			nodes = append(nodes, n)
+		}
+	}
+	for _, n := range nodes {
+		r.records[n.Path()] = rightRecord{n.Data(), n.Stat()}
 	}
 	return r
 }
 
-func (s *State) rightRecords() (records []*znode.Node) {
-	for _, parent := range []string{access.RoleRoot, access.UserRoot} {
+func (s *State) recordsIn(parents ...string) (records []*znode.Node) {
+	for _, parent := range parents {
 		s.tree.Children(parent, "", func(_ string, n *znode.Node) bool {
 			records = append(records, n)
 			return true
@@ -55,44 +65,105 @@ func (s *State) rightRecords() (records []*znode.Node) {
 	return records
 }
 
-// Precedes reports whether later, which may be nil, is a later state of r's cluster or of a restored
-// successor. The rights that it lacks have then been revoked.
-func (r *Rights) Precedes(later *Rights) bool {
-	return later != nil && r.cluster.Related(later.cluster) && r.zxid < later.zxid
+// Follows reports whether r's history is known to include the state that the cluster with the given
+// ID had at zxid. Every right of that state that r lacks has then been revoked.
+func (r *Rights) Follows(cluster string, zxid znode.Zxid) bool {
+	return slices.ContainsFunc(r.lineage, func(a ancestor) bool { return a.cluster.String() == cluster && a.zxid >= zxid })
 }
 
-// MissingFrom returns the sorted names of the rights that r has and other lacks, apart from tokens that
-// have expired by nowMS.
-func (r *Rights) MissingFrom(other *Rights, nowMS int64) (names []string) {
-	if other.mode.Required && !r.mode.Required {
-		names = append(names, anonymousRight)
-	}
-	for _, root := range r.mirrors {
-		if !other.mode.Required && other.mode.RequiredAt(root) && !r.mode.RequiredAt(root) {
-			names = append(names, anonymousRight+" "+root)
+// fork returns the last zxid that the histories of r and other share, or 0 if that is unknown.
+func (r *Rights) fork(other *Rights) (last znode.Zxid) {
+	for _, a := range r.lineage {
+		for _, b := range other.lineage {
+			if a.cluster == b.cluster {
+				last = max(last, min(a.zxid, b.zxid))
+			}
 		}
 	}
-	for path, data := range r.records {
-		if next, exists := other.records[path]; exists {
-			names = append(names, revocation.Missing(path, data, next, nowMS)...)
-		} else if !r.namespaceRoles[path] { // a deleted namespace had no members left, and needs its roles
-			names = append(names, revocation.OfRecord(path))
+	return last
+}
+
+// MissingFrom returns the sorted names of r's rights that were revoked in other's history, apart from
+// tokens that have expired by nowMS. If the histories have forked and both have changed a record since,
+// a right that other lacks may instead have been granted only in r's; such rights are doubtful.
+func (r *Rights) MissingFrom(other *Rights, nowMS int64) (revoked, doubtful []string) {
+	id := func(r *Rights) wire.Cluster { return wire.Cluster(r.lineage[len(r.lineage)-1].cluster) }
+	if !id(r).Related(id(other)) {
+		return nil, nil
+	}
+	fork := r.fork(other)
+	for path, mine := range r.records {
+		theirs, exists := other.records[path]
+		written, changed := mine.Mzxid, theirs.Mzxid
+		if !exists {
+			written, changed = mine.Czxid, other.records[nodepath.Parent(path)].Pzxid
+		}
+		switch names := r.missingAt(path, other, nowMS); {
+		case written <= fork:
+			revoked = append(revoked, names...)
+		case fork == 0 && changed > written, fork > 0 && exists && changed > fork:
+			doubtful = append(doubtful, names...)
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	if _, exists := r.records[access.Root]; !exists {
+		revoked = append(revoked, r.missingAt(access.Root, other, nowMS)...)
+	}
+	slices.Sort(revoked)
+	slices.Sort(doubtful)
+	return slices.Compact(revoked), slices.Compact(doubtful)
+}
+
+// missingAt returns the names of the rights that r's record at path has, and other's lacks.
+func (r *Rights) missingAt(path string, other *Rights, nowMS int64) (names []string) {
+	next, exists := other.records[path]
+	switch {
+	case path == access.Root:
+		if other.mode.Required && !r.mode.Required {
+			names = append(names, anonymousRight)
+		}
+		for _, root := range r.mirrors {
+			if !other.mode.Required && other.mode.RequiredAt(root) && !r.mode.RequiredAt(root) {
+				names = append(names, anonymousRight+" "+root)
+			}
+		}
+	case nodepath.Parent(path) == access.NamespaceRoot:
+		if exists && publishes(path, r.records[path].data) && !publishes(path, next.data) {
+			names = append(names, dnsRight(nodepath.Name(path)))
+		}
+	case exists:
+		names = revocation.Missing(path, r.records[path].data, next.data, nowMS)
+	case revocation.OfRecord(path) != "" && !r.namespaceRoles[path]:
+		// A deleted namespace had no members left, and needs its roles.
+		names = append(names, revocation.OfRecord(path))
+	}
+	return names
+}
+
+// dnsRight returns the name of the right to look up a namespace's services over DNS.
+func dnsRight(namespace string) string { return "namespace " + namespace + " dns" }
+
+func publishes(path string, namespaceRecord []byte) bool {
+	n, _ := access.ParseNamespace(nodepath.Name(path), string(namespaceRecord)) // stored records are valid
+	return !n.NoDNS
 }
 
 // Revoke removes the users, roles and rights for whose names revoked returns true. It asks about all
 // of them. Call it before [State.Refound].
 func (s *State) Revoke(revoked func(name string) bool) error {
+	s.markAncestor()
 	var ops []znode.Op
-	for _, n := range s.rightRecords() {
+	for _, n := range s.recordsIn(access.RoleRoot, access.UserRoot) {
 		stripped := revocation.Strip(n.Path(), n.Data(), revoked)
 		if revoked(revocation.OfRecord(n.Path())) {
 			ops = append(ops, znode.Op{Kind: znode.OpDelete, Path: n.Path()})
 		} else if !bytes.Equal(stripped, n.Data()) {
 			ops = append(ops, znode.Op{Kind: znode.OpSet, Path: n.Path(), Data: stripped})
+		}
+	}
+	for n := range s.Namespaces("") {
+		if revoked(dnsRight(n.Name)) {
+			n.NoDNS = true
+			ops = append(ops, znode.Op{Kind: znode.OpSet, Path: nodepath.Join(access.NamespaceRoot, n.Name), Data: []byte(n.String())})
 		}
 	}
 	mode := s.Access().Mode()

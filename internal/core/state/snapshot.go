@@ -58,6 +58,7 @@ type Snapshot struct {
 	overdrafts []znode.Overdraft
 	itemTick   int64
 	uploads    uploads
+	marks      marks
 }
 
 // Snapshot returns a snapshot, which must be closed. It copies the session table but not the tree,
@@ -71,7 +72,7 @@ func (s *State) Snapshot() *Snapshot {
 	n.keys, n.refounding = s.keys.all(), s.refounding
 	n.overdrafts, n.itemTick = s.tree.Overdrafts(), s.tree.ItemTick()
 	n.positions, n.uploads = slices.Clone(s.positions), s.uploads.clone()
-	n.migration, n.mirrors = s.migration, slices.Clone(s.mirrors)
+	n.migration, n.mirrors, n.marks = s.migration, slices.Clone(s.mirrors), s.marks.clone()
 	n.forgotten, n.inherited = slices.Clone(s.forgotten), s.inherited.all()
 	n.deletions, n.heads, n.election = s.deletions.Entries(), s.heads.clone(), s.election
 	n.etcd = etcdState{epoch: s.etcd.epoch, writes: slices.Clone(s.etcd.writes)}
@@ -132,6 +133,7 @@ const (
 	sectionReaped     = 26 // [26, generation, hash]: see reapedQueues
 	sectionUploader   = 27 // [27, server, boot, number]: a server's latest upload
 	sectionUpload     = 28 // [28, server, boot, number, user, key, clock, closed, [part, …]]
+	sectionMarks      = 29 // [29, …]: see marks
 )
 
 // WriteTo writes the snapshot to w in the format described in chunk.go. It holds shared only while
@@ -230,6 +232,9 @@ func (n *Snapshot) write(w io.Writer, shared Locker, stop <-chan struct{}, writt
 	n.heads.write(out)
 	n.reaped.write(out)
 	n.uploads.write(out)
+	if !n.marks.empty() {
+		out.end(n.marks.appendTo(out.begin(marksFields, sectionMarks)))
+	}
 	if n.election != (election{}) {
 		out.end(n.election.appendTo(out.begin(n.election.fields(), sectionElection)))
 	}
@@ -484,6 +489,8 @@ func (l *restorer) value(d *wire.Decoder) error {
 		want, l.state.uploads.newest = positionFields, append(l.state.uploads.newest, decodePosition(d))
 	case section == sectionUpload && l.state.has(feature.Parts):
 		want, l.state.uploads.all = uploadFields, append(l.state.uploads.all, decodeUpload(d))
+	case section == sectionMarks && l.state.has(feature.RestoreMarks):
+		want, l.state.marks = marksFields, decodeMarks(d)
 	case section == sectionTombstone:
 		want = tombstoneFields
 		if fields > want && l.state.has(feature.Accounts) {

@@ -34,14 +34,14 @@ type Difference struct {
 	To   *Line `json:"to,omitempty"`   // the node on the second side; absent if only the first has it
 }
 
-// Difference converts p to export lines, omitting zxids, counters and leases.
+// Difference converts p to export lines, omitting zxids, due times, counters and leases.
 func (p Pair) Difference() Difference {
 	line := func(n *Node) *Line {
 		if n == nil {
 			return nil
 		}
 		plain := *n
-		plain.Mzxid, plain.Counters, plain.Key = 0, znode.Counters{}, Key{}
+		plain.Mzxid, plain.DueMS, plain.Counters, plain.Key = 0, 0, znode.Counters{}, Key{}
 		l := NewLine(&plain)
 		return &l
 	}

@@ -20,6 +20,7 @@ type Node struct {
 	Null  bool // the data is null rather than empty
 	Kind  znode.Kind
 	TTLMS int64
+	DueMS int64       // see [DueOf]
 	Mzxid znode.Zxid  // 0 if unknown
 	ACL   access.List // nil if the node has no ACL
 
@@ -36,7 +37,7 @@ type Node struct {
 
 // Same reports whether two nodes have the same data, kind, TTL and access control list.
 func (n *Node) Same(other *Node) bool {
-	return n.Implied || other.Implied || n.Kind == other.Kind && n.TTLMS == other.TTLMS && n.SameData(other) && slices.Equal(n.ACL, other.ACL)
+	return n.Implied || other.Implied || n.SameKind(other) && n.SameData(other) && slices.Equal(n.ACL, other.ACL)
 }
 
 // SameData reports whether two nodes have the same data.
@@ -99,6 +100,7 @@ type Line struct {
 	// node.
 	Kind     string `json:"kind,omitempty"`
 	TTLMS    int64  `json:"ttl_ms,omitempty"`   // the TTL of a TTL node
+	DueMS    int64  `json:"due_ms,omitempty"`   // when a job's delay ends, in milliseconds since 1970
 	Mzxid    string `json:"mzxid,omitempty"`    // the transaction that last set the data; only with `--zxids`
 	Sequence int64  `json:"sequence,omitempty"` // the counter for sequential children
 	Version  int64  `json:"version,omitempty"`  // the data version, with `--counters` and always for etcd keys
@@ -124,7 +126,7 @@ const rootPath = "."
 
 // NewLine converts a node to a line. An mzxid of 0 is omitted.
 func NewLine(n *Node) Line {
-	l := Line{Path: n.Path, TTLMS: n.TTLMS, ACL: n.ACL.String(), Null: n.Null, Unreadable: n.Unreadable}
+	l := Line{Path: n.Path, TTLMS: n.TTLMS, DueMS: n.DueMS, ACL: n.ACL.String(), Null: n.Null, Unreadable: n.Unreadable}
 	l.Sequence, l.Version = n.Counters.Sequence, n.Counters.Version
 	if n.Path == "" {
 		l.Path = rootPath
@@ -148,7 +150,7 @@ func NewLine(n *Node) Line {
 
 // Node validates l and converts it to a node.
 func (l *Line) Node() (Node, error) {
-	n := Node{Path: l.Path, Data: l.Base64, Null: l.Null, TTLMS: l.TTLMS, Unreadable: l.Unreadable}
+	n := Node{Path: l.Path, Data: l.Base64, Null: l.Null, TTLMS: l.TTLMS, DueMS: l.DueMS, Unreadable: l.Unreadable}
 	n.Counters = znode.Counters{Sequence: l.Sequence, Version: l.Version}
 	switch {
 	case l.Sequence < 0 || l.Version < 0:
@@ -184,6 +186,8 @@ func (l *Line) Node() (Node, error) {
 	switch {
 	case n.Kind != znode.TTL && l.TTLMS != 0:
 		return n, errors.New(`"ttl_ms" needs "kind":"ttl"`)
+	case l.DueMS < 0 || n.Kind != znode.TTL && l.DueMS != 0:
+		return n, errors.New(`"due_ms" needs "kind":"ttl", and must not be negative`)
 	case n.Kind == znode.TTL && (l.TTLMS < 1 || l.TTLMS > znode.MaxTTLMS):
 		return n, fmt.Errorf(`"ttl_ms" is a number from 1 to %d, not %d`, int64(znode.MaxTTLMS), l.TTLMS)
 	}

@@ -216,8 +216,8 @@ func TestRestoreCanKeepStandbyClosed(t *testing.T) {
 	before, backup := standby.Rights(), standby.State
 	standby.restart()
 	standby.want("close", standby.mirror(wire.MirrorClose, "/app", wire.MirrorBatch{}), wire.CodeOK)
-	names := before.MissingFrom(standby.Rights(), 0)
-	if !before.Precedes(standby.Rights()) || !slices.Equal(names, []string{"anonymous access /app"}) {
+	names, _ := before.MissingFrom(standby.Rights(), 0)
+	if !slices.Equal(names, []string{"anonymous access /app"}) {
 		t.Fatalf("the revoked rights are %q", names)
 	}
 	err := backup.Revoke(func(name string) bool { return name == names[0] })

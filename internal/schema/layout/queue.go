@@ -26,3 +26,9 @@ func IsItem(path string) bool {
 	return MayHoldItems(nodepath.Parent(path)) && len(priority) == PriorityDigits && len(sequence) >= SequenceDigits &&
 		isDigits(priority+sequence)
 }
+
+// IsDelay reports whether path is that of a queue item's delay node. Apply depends on it since feature
+// level 17.
+func IsDelay(path string) bool {
+	return nodepath.Name(path) == NotDueName && IsItem(nodepath.Parent(path))
+}

@@ -21,6 +21,10 @@ type Access interface {
 	// Differences returns how many of the target's records Copy would create, change or delete.
 	Differences(source, target *client.Client) (int, error)
 
+	// Revoked returns the names of the rights that the source has had since before the time sinceMS,
+	// and that the target lacks.
+	Revoked(source, target *client.Client, sinceMS int64) ([]string, error)
+
 	// Copy makes the target's records equal to the source's, if root is still a standby.
 	Copy(source, target *client.Client, root string) error
 }
@@ -89,6 +93,16 @@ func (s *switchOver) checkRevocations(ctx context.Context) error {
 		return fmt.Errorf("%w: %s", ErrPendingRevocation, sample(pending))
 	}
 	return nil
+}
+
+// warnOfUnmirroredRevocations names the rights that were revoked in the target, a former source, in
+// writes that never reached its promoted standby. A reset discards the only record of that.
+func (s *switchOver) warnOfUnmirroredRevocations() error {
+	names, err := s.Access.Revoked(s.source, s.target, s.from.record.PromotedMS)
+	for _, name := range names {
+		s.Notify(Event{"access", name + " was revoked only at " + s.Target.Address + "; revoke it at " + s.Source.Address + " too"})
+	}
+	return err
 }
 
 // freezeAccess marks the users of a read-only source as a copy of the target's users. It does

@@ -77,6 +77,9 @@
 // The rows apply with the roles exchanged too, so a mirror also acts on a failover that its source
 // has recorded. TestFailoverModel checks them.
 //
+// A failover also stores [wire.UnconfirmedProblem] in the target. Whoever finds the source read-only
+// clears it: a mirror, [Mirror.Supersede], or [Mirror.Reset] in the source.
+//
 // # etcd keys
 //
 // A standby stores each key's revisions in the source, and each lease's deadline (see znode.Origin).
@@ -90,7 +93,8 @@
 // Each batch or resynchronization carries at most 16,384 idempotency keys. Deleting the source's
 // root deletes the standby's root, unless that is / or a namespace root. The target's zxids jump
 // when a mirror starts and when the target is promoted. A failover restarts the lifetimes of TTL
-// nodes, to within 2 s. A mirror's problems delay neither restarts nor membership changes.
+// nodes other than jobs' delays, to within 2 s. A mirror's problems delay neither restarts nor
+// membership changes.
 //
 // A mirror fetches up to 1 MiB per round trip. Writes arrive after about one round trip plus a
 // commit in the standby.

@@ -30,7 +30,15 @@ func (l *link) reset(ctx context.Context) error {
 	if l.accessFirst && l.Access == nil {
 		return errAccessNeeded
 	}
-	if err := l.start(ctx, wire.MirrorReset, 0); err != nil || !l.accessFirst {
+	if l.accessFirst && !unusable && s.from.is(wire.MirrorPromoted) && s.from.followsLineageOf(s.to) {
+		if err := s.warnOfUnmirroredRevocations(); err != nil {
+			return err
+		}
+	}
+	if err := l.start(ctx, wire.MirrorReset, 0); err != nil {
+		return err
+	}
+	if err := s.reportSplitToSource(ctx, false); err != nil || !l.accessFirst {
 		return err
 	}
 	if err := s.syncAccessBeforeNodes(ctx); err != nil {

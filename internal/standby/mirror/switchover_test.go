@@ -284,6 +284,8 @@ func (a *countingAccess) Check(_, _ *client.Client) error {
 	return nil
 }
 
+func (a *countingAccess) Revoked(_, _ *client.Client, _ int64) ([]string, error) { return nil, nil }
+
 func (a *countingAccess) Differences(_, _ *client.Client) (int, error) { return 0, nil }
 
 func (a *countingAccess) Copy(_, _ *client.Client, _ string) error {

@@ -166,7 +166,7 @@ var jsonTables = map[string][]jsonTable{
 	},
 	"mirrors": {
 		{"mirror run, mirror switch", mirror.Event{}, "One line per event."},
-		{"mirror status, mirror promote, mirror reset", mirrorcmd.MirrorsRecord{}, ""},
+		{"mirror status, mirror promote, mirror reset, mirror source-gone", mirrorcmd.MirrorsRecord{}, ""},
 		{"Mirror", mirrorcmd.MirrorRecord{}, "[Standby clusters](standby.md#monitoring) lists the states."},
 		{"Rejected write", mirrorcmd.DirectWriteRecord{}, ""},
 		{"mirror forget", nil, noObject},

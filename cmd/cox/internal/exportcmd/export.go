@@ -39,8 +39,8 @@ export is a consistent snapshot sorted by path. PATH defaults to the root. The l
 export as complete, and import rejects a file that lacks it. Without --skip-unreadable, an
 unreadable node fails the export.
 
-Data, kinds, TTLs, ACLs, sequence counters, namespaces and quotas are preserved, and so are etcd's
-leased keys and the order of its revisions. Ephemeral nodes and the keys of etcd locks are omitted.
+Data, kinds, TTLs, jobs' due times, ACLs, sequence counters, namespaces and quotas are preserved,
+and so are etcd's leased keys and revision order. Ephemeral nodes and etcd's lock keys are omitted.
 Without --counters, import resets versions, except those of etcd keys. To export users and roles,
 name /coxswain/access explicitly. The last example reverts every change after transaction 0x1e.
 
@@ -242,6 +242,7 @@ func subtreeNodes(c *command.Call, root string, unreadable *[]string, with ...cl
 				Data: e.Data, Null: e.Null, Kind: e.Stat.Kind, TTLMS: e.Stat.TTLMS, Mzxid: e.Stat.Mzxid, ACL: e.ACL,
 				Counters: CountersOf(e.Stat), Key: exportline.KeyOf(c.Endpoint().WholePath(e.Path), e.Stat),
 			}
+			n.DueMS = exportline.DueOf(c.Endpoint().WholePath(e.Path), e.Stat)
 			if !yield(n, nil) {
 				return bulk.ErrStopped
 			}

@@ -202,7 +202,7 @@ func (p *ImportPlan) change(pair export.Pair) change {
 		return p.refuse(before, "is an ephemeral node")
 	case after != nil && (after.Implied || before.SameData(after) && !p.otherACL(pair)):
 		p.unchanged++
-		if !after.Implied && (before.Kind != after.Kind || before.TTLMS != after.TTLMS) {
+		if !after.Implied && !before.SameKind(after) {
 			p.otherKind++
 		}
 		return unchanged

@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/bulk"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/export"
 	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -93,6 +94,10 @@ func nextPart(steps []importStep, opsMax int) int {
 		}
 		n++
 	}
+	// Keep a job's delay with its item, which a consumer could otherwise take at once.
+	if n > 1 && n < len(steps) && layout.IsDelay(steps[n].path) {
+		n--
+	}
 	return n
 }
 
@@ -163,7 +168,7 @@ func (p *ImportPlan) operations(s *importStep) ([]client.Op, error) {
 		// later, as a recipe's parent would.
 		options = append(options, client.Container(), client.Provisional())
 	case n.Kind == client.KindTTL:
-		options = append(options, client.TTL(time.Duration(n.TTLMS)*time.Millisecond))
+		options = append(options, client.TTL(n.Lifetime(time.Now())))
 	}
 	create := s.withCounters(data(&n, client.CreateOp(s.path, n.Data, options...)))
 	if s.leased() {

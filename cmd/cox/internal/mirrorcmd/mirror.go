@@ -99,6 +99,7 @@ standby, and makes the source a standby. Repeat it after an interruption, or add
 			Details: `promote --from is for a lost source. It makes the subtree writable, with fences above the source's,
 and records the failover. run then makes the source read-only as soon as it responds. That needs all
 permissions on the subtree in the source. Otherwise, repeat promote --from when the source returns.
+cox status reports a problem until the source is read-only, or you run source-gone.
 
 promote --rehearsal makes the subtree writable and leaves the source alone, so both clusters accept
 writes. End a rehearsal with reset --force in the promoted cluster.
@@ -120,6 +121,12 @@ either, so their holders may overlap with new ones.`,
 			Details: `Use it for a subtree that has data, was promoted or follows another source. It discards every write
 that the source lacks. After a failover, it also needs --discard-failover.`,
 			Run: onMirror(resetMirror),
+		}, {
+			Syntax:  parse.Syntax{Name: "source-gone", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Summary: "declare that the source of a failover is gone for good",
+			Details: `Ends the problem failover-unconfirmed. The record of the failover stays, so run still makes the
+source read-only if it returns.`,
+			Run: onMirror(declareSourceGone),
 		}, {
 			Syntax: parse.Syntax{
 				Name: "forget", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
@@ -42,6 +43,24 @@ func (a AccessMirror) Differences(source, target *client.Client) (int, error) {
 		return 0, err
 	}
 	return planAccessCopy(from, to, "", true).changes(), nil
+}
+
+func (a AccessMirror) Revoked(source, target *client.Client, sinceMS int64) (names []string, _ error) {
+	from, to, err := a.read(source, target)
+	if err != nil {
+		return nil, err
+	}
+	for path, e := range from.nodes {
+		switch next, exists := to.nodes[path]; {
+		case revocation.OfRecord(path) == "":
+		case exists && e.Stat.MtimeMS < sinceMS:
+			names = append(names, revocation.Missing(path, e.Data, next.Data, time.Now().UnixMilli())...)
+		case !exists && e.Stat.CtimeMS < sinceMS:
+			names = append(names, revocation.OfRecord(path))
+		}
+	}
+	slices.Sort(names)
+	return names, nil
 }
 
 // Copy copies the access records from source to target. After a failure it retries as long as the

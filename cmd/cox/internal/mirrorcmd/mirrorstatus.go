@@ -114,6 +114,7 @@ func (all *MirrorsRecord) PrintText(o *render.Output) {
 		line(r.Problem == "" && r.State == standby.Stalled, "problem", "no recent checkpoint; check that cox mirror run is running")
 		line(r.State == standby.Promoting, "problem", "the promotion is unfinished; run cox mirror switch or promote again")
 		line(r.Failover, "failover", "recorded; a running mirror with all permissions in the source makes it read-only")
+		line(standby.Unconfirmed(&r.of), "to confirm", "repeat cox mirror promote --from when the source returns, or run cox mirror source-gone")
 		line(r.Fence != "", "fences above", "%s", r.Fence)
 		line(r.Fence != "", "last current", "%s", r.lastCurrent())
 		line(r.DirectWrites > 0, "direct writes", "%s", mirror.DirectWrites(&r.of))

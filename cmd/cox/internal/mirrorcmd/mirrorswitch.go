@@ -225,6 +225,27 @@ func promoteBySwitch(c *command.Call, m *mirror.Mirror) error {
 	return mirrorStatus(c, m.Target.Path)
 }
 
+func declareSourceGone(c *command.Call, path string) error {
+	path = c.Endpoint().WholePath(path)
+	cl, err := c.Cluster()
+	if err != nil {
+		return err
+	}
+	ctx, cancel := c.RequestContext()
+	defer cancel()
+	record, err := mirror.Find(ctx, cl, path)
+	if err != nil {
+		return err
+	}
+	if record.Phase != wire.MirrorPromoted || !record.Failover {
+		return fmt.Errorf("nothing was changed: %s was not promoted in a failover; see mirror status", path)
+	}
+	if err := plumbing.Mirror(ctx, cl, wire.MirrorCommand{Action: wire.MirrorReportSplit, Path: path}); err != nil {
+		return err
+	}
+	return mirrorStatus(c, path)
+}
+
 func forgetMirror(c *command.Call, path string) error {
 	path = c.Endpoint().WholePath(path)
 	cl, err := c.Cluster()
@@ -238,7 +259,7 @@ func forgetMirror(c *command.Call, path string) error {
 		return err
 	}
 	if record.Phase == wire.MirrorPromoted && record.Failover && !c.Has("force") {
-		c.SetHint("add --force once that source is read-only or gone for good")
+		c.SetHint("add --force once that source is read-only or gone for good; mirror source-gone keeps the record")
 		return errors.New("nothing was changed: without the record of the failover, no mirror would make the former source read-only")
 	}
 	err = plumbing.Mirror(ctx, cl, wire.MirrorCommand{Action: wire.MirrorForget, Path: path})
