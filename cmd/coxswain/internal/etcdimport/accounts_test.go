@@ -90,7 +90,10 @@ func TestAccountsWidenNothing(t *testing.T) {
 			prepare: func(t *target, _ *Auth) {
 				role(t, "etcd_r", "r /app")
 				user(t, "old", "etcd_r")
+				// Restore the user's record, which a deletion before level 17 left unchanged.
+				record := must(t.cl.Get(t.ctx, access.UserRoot+"/old"))
 				must(0, admin.RolesOf(t.cl).Delete(t.ctx, "etcd_r"))
+				must(t.cl.Set(t.ctx, access.UserRoot+"/old", record.Data))
 			},
 			wider: "user old", users: "app",
 		},

@@ -111,15 +111,18 @@ func TestEmptyImportEndsWait(t *testing.T) {
 }
 
 func TestClusterThatHadNodesDoesNotWait(t *testing.T) {
-	cluster := startAwaiting(t, 1, 1)
+	cluster := startAwaiting(t, 3, 1)
+	cluster.Stop(0) // the others accept creates while the only server with old data is away
 	cl := cluster.Client(t)
-	if _, _, err := cl.Create(t.Context(), "/a", nil); err != nil {
-		t.Fatal(err)
-	}
+	testkit.Eventually(t, "a create to succeed", func() bool {
+		_, _, err := cl.Create(t.Context(), "/a", nil)
+		return err == nil
+	})
 	if err := cl.Delete(t.Context(), "/a"); err != nil {
 		t.Fatal(err)
 	}
-	restart(cluster, 0)
+	cluster.Run(0)
+	cluster.Agree()
 	expectServing(t, cluster, "after a restart", true)
 }
 
