@@ -32,6 +32,9 @@ func etcdImportFlags() []cli.Flag {
 
 // etcdConfig returns the configuration for the etcd server to import.
 func etcdConfig(c *cli.Context) (config etcdimport.Config, err error) {
+	if first, _, list := strings.Cut(c.String("from-etcd"), ","); list {
+		return config, fmt.Errorf("--from-etcd: one etcd server is enough; pass only %q", first)
+	}
 	from, secure := strings.CutPrefix(strings.TrimSuffix(c.String("from-etcd"), "/"), "https://")
 	from, plain := strings.CutPrefix(from, "http://")
 	if config.Addr, err = addr.Parse(from); err != nil {
@@ -145,6 +148,9 @@ func (e *etcdImporter) prepare() (err error) {
 		return fmt.Errorf("%w; use --etcd-auth-file, or --etcd-cert with such a user's certificate", err)
 	} else if err != nil {
 		return fmt.Errorf("reading etcd at %s: %w", e.config.Addr, err)
+	}
+	if len(e.snapshot.Keys) == 0 {
+		e.note("etcd has no v3 keys. Data in its v2 store is not copied")
 	}
 	if left := e.snapshot.Skip(e.skipped); left > 0 {
 		e.note("Skipping %s", countText(left, "key"))

@@ -36,7 +36,7 @@ func (p *Plan) Compare(ctx context.Context) (differences []string, err error) {
 		if i < p.Leases {
 			id = keyspace.LeaseID(nodepath.Name(want.Path))
 		}
-		if !found[want] && (id == 0 || now.Before(p.snapshot.Leases[id].earliestEnd())) {
+		if !found[want] && (id == 0 || now.Before(p.snapshot.Leases[id].earliestCopyEnd())) {
 			differences = append(differences, describe(want.Path)+" is missing")
 		}
 	}

@@ -19,11 +19,14 @@ import (
 
 const (
 	// etcd counts all remaining keys for each page, so pages grow from firstPageKeys until they
-	// hold about pageBytes.
+	// hold about pageBytes. The next values may be much larger, and etcd builds even a response
+	// that is too large to receive, so pageKeysMax bounds its memory use.
 	firstPageKeys = 128
+	pageKeysMax   = 1000
 	pageBytes     = 16 << 20
 
 	leaseCallsMax = 64 // concurrent requests for the TTLs of leases
+	readTriesMax  = 5  // reads of the keys that a compaction may interrupt
 
 	allKeys = "\x00" // as both ends of a range, selects every key
 )
@@ -41,6 +44,7 @@ type Snapshot struct {
 }
 
 // A Lease is what etcd reported about a lease. etcd rounds the remaining time down to seconds.
+// That time can exceed the TTL, because a new etcd leader spreads the expiries.
 type Lease struct {
 	TTL, Remaining  int64     // seconds
 	Asked, Answered time.Time // when the request was sent, and when its response arrived
@@ -49,6 +53,9 @@ type Lease struct {
 // earliestEnd and latestEnd bound the time at which the lease expires unless it is renewed.
 func (l Lease) earliestEnd() time.Time { return l.Asked.Add(seconds(l.Remaining)) }
 func (l Lease) latestEnd() time.Time   { return l.Answered.Add(seconds(l.Remaining + 1)) }
+
+// earliestCopyEnd is earliestEnd for the imported lease, which lasts no longer than its TTL.
+func (l Lease) earliestCopyEnd() time.Time { return l.Asked.Add(seconds(min(l.Remaining, l.TTL))) }
 
 func seconds(n int64) time.Duration { return time.Duration(n) * time.Second }
 
@@ -71,7 +78,15 @@ func (s *Source) Read(ctx context.Context, progress func(keys int)) (*Snapshot, 
 	if snapshot.Auth, err = s.readAuth(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.readKeys(ctx, &snapshot, progress); err != nil {
+	for range readTriesMax {
+		snapshot.Keys = nil
+		if err = s.readKeys(ctx, &snapshot, progress); !errors.Is(err, rpctypes.ErrCompacted) {
+			break
+		}
+	}
+	if errors.Is(err, rpctypes.ErrCompacted) {
+		return nil, fmt.Errorf("%w during each of %d reads; let etcd keep more history, or stop its clients first", err, readTriesMax)
+	} else if err != nil {
 		return nil, err
 	}
 	if snapshot.Leases, err = s.readLeases(ctx, snapshot.Keys); err != nil {
@@ -118,7 +133,7 @@ func (s *Source) readKeys(ctx context.Context, snapshot *Snapshot, progress func
 			bytes += len(kv.Key) + len(kv.Value)
 		}
 		request.Key = append(slices.Clone(page.Kvs[len(page.Kvs)-1].Key), 0)
-		request.Limit = max(min(4*request.Limit, request.Limit*pageBytes/int64(bytes+1)), 1)
+		request.Limit = max(min(4*request.Limit, request.Limit*pageBytes/int64(bytes+1), pageKeysMax), 1)
 	}
 }
 
@@ -143,7 +158,7 @@ func (s *Source) readLeases(ctx context.Context, keys []*mvccpb.KeyValue) (map[i
 		group.Go(func() error {
 			asked := time.Now()
 			r, err := service.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id})
-			found[i] = Lease{TTL: r.GetGrantedTTL(), Remaining: min(r.GetTTL(), r.GetGrantedTTL()), Asked: asked, Answered: time.Now()}
+			found[i] = Lease{TTL: r.GetGrantedTTL(), Remaining: r.GetTTL(), Asked: asked, Answered: time.Now()}
 			return rpctypes.Error(err)
 		})
 	}
