@@ -217,7 +217,8 @@ func (c *checker) nodes(files *source) {
 	slices.Sort(problems)
 	c.addAll("nodes", preflight.Problem, problems)
 	c.addAll("nodes", preflight.Warning, orphans.describe(nil, "ephemeral nodes without a session, which the switch deletes"))
-	for _, line := range files.quotaAdvice() {
+	_, warnings := files.quotas()
+	for _, line := range warnings {
 		c.add("quotas", preflight.Warning, "%s", line)
 	}
 	size := uint64(bytes + nodes*nodeMemoryBytes)

@@ -52,6 +52,7 @@ func (a *Agent) Handler(s *server.Server) http.Handler {
 	}
 	handle(http.MethodGet, "state", func(ctx context.Context, _ io.Reader) (any, error) { return a.view(ctx, s) })
 	handle(http.MethodPost, "command", func(ctx context.Context, body io.Reader) (any, error) { return commit(ctx, s, body) })
+	handle(http.MethodPost, "quota", func(ctx context.Context, body io.Reader) (any, error) { return nil, addQuota(ctx, s, body) })
 	handle(http.MethodPost, "marker", func(ctx context.Context, _ io.Reader) (any, error) { return a.prober.mark(ctx) })
 	handle(http.MethodGet, "srvr", func(ctx context.Context, _ io.Reader) (any, error) { return a.prober.word(ctx, "srvr") })
 	return mux

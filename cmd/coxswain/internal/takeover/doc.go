@@ -23,7 +23,7 @@
 // JVM options are read from the process that listens on ZooKeeper's client port: its command line,
 // argument files, JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS and _JAVA_OPTIONS. They are unverifiable if
 // zoo.cfg, the JAAS file or an argument file has changed since it started. ZooKeeper settings that
-// coxswain has no equivalent for include enforceQuota, allowSaslFailedClients, a jute.maxbuffer
+// coxswain has no equivalent for include allowSaslFailedClients, a jute.maxbuffer
 // above 1 MiB, TLS 1.1, and a list of only CBC cipher suites. Anonymous access is tested with a
 // real session. A native or HTTP port that admits clients whom ZooKeeper would reject blocks the
 // take-over, unless it is on loopback, which is only a warning.

@@ -53,9 +53,9 @@ func (o *Operator) Follow(ctx context.Context, ignoreDigest bool) error {
 		if v.Phase == migration.Serving {
 			o.say("coxswain has taken over at ZooKeeper's zxid %v", v.Zxid)
 		}
-		if v.Phase == migration.Serving && f.source != nil {
-			for _, line := range f.source.quotaAdvice() {
-				o.say("Warning: %s", line)
+		if v.Phase == migration.Serving && v.Source == o.Local.ID {
+			if err := f.copyQuotas(ctx); err != nil {
+				return false, err
 			}
 		}
 		o.sayNext(v)

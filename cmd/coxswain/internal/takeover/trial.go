@@ -108,15 +108,19 @@ func fill(ctx context.Context, s *server.Server, nodes *zkimport.Copy) error {
 	if err := s.Ready(ctx); err != nil {
 		return err
 	}
-	c, err := client.Dial(clientenv.WithoutNamespace(ctx), client.Config{
+	c, err := dialAdministrator(ctx, s)
+	if err != nil {
+		return err
+	}
+	return errors.Join(nodes.Write(ctx, c, func(int) {}), c.Close(ctx))
+}
+
+func dialAdministrator(ctx context.Context, s *server.Server) (*client.Client, error) {
+	return client.Dial(clientenv.WithoutNamespace(ctx), client.Config{
 		Servers:     []string{"127.0.0.1:1"}, // a placeholder that DialContext ignores
 		DialContext: func(context.Context, string, string) (net.Conn, error) { return s.ConnectAdministrator() },
 
 		// Stay on this connection even if COXSWAIN_RELOCATE is set.
 		DisableRelocation: true,
 	})
-	if err != nil {
-		return err
-	}
-	return errors.Join(nodes.Write(ctx, c, func(int) {}), c.Close(ctx))
 }

@@ -90,7 +90,7 @@ func (c *Copy) Problems(most int) (first []Problem, count int) {
 		}
 	}
 	quotas, unsupported := c.Quotas()
-	for _, p := range append(unsupported, c.exceeded(quotas)...) {
+	for _, p := range append(unsupported, Exceeded(quotas, c.Nodes())...) {
 		found.add(p.Path, p.Reason)
 	}
 	for r := range c.Nodes() {

@@ -3,6 +3,7 @@ package zkimport
 import (
 	"context"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/ports/zookeeper"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // quotaRoot holds the nodes in which ZooKeeper stores its quotas.
@@ -30,6 +32,9 @@ func QuotasOf(nodes map[string][]byte) (quotas []access.Quota, unsupported []Pro
 	return quotas, unsupported
 }
 
+// IsAbout reports whether p is a problem that [Exceeded] found with q.
+func (p Problem) IsAbout(q access.Quota) bool { return p.Path == quotaRoot+q.Path }
+
 // Quotas is like [QuotasOf] for the quotas that are not skipped.
 func (c *Copy) Quotas() (quotas []access.Quota, unsupported []Problem) {
 	nodes := maps.Clone(c.quotaNodes)
@@ -37,9 +42,9 @@ func (c *Copy) Quotas() (quotas []access.Quota, unsupported []Problem) {
 	return QuotasOf(nodes)
 }
 
-// exceeded returns the quotas whose subtrees are already above a hard limit. ZooKeeper does not
+// Exceeded returns the quotas whose subtrees are already above a hard limit. ZooKeeper does not
 // enforce such limits by default, so applications would fail only after the move.
-func (c *Copy) exceeded(quotas []access.Quota) (problems []Problem) {
+func Exceeded(quotas []access.Quota, nodes iter.Seq[*znode.Record]) (problems []Problem) {
 	if len(quotas) == 0 {
 		return nil
 	}
@@ -48,7 +53,7 @@ func (c *Copy) exceeded(quotas []access.Quota) (problems []Problem) {
 	for _, q := range quotas {
 		used[q.Path] = new(usage)
 	}
-	for r := range c.Nodes() {
+	for r := range nodes {
 		for path := r.Path; path != "/"; path = nodepath.Parent(path) {
 			if u := used[path]; u != nil {
 				u.nodes++

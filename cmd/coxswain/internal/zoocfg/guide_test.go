@@ -38,7 +38,7 @@ var guide = []struct{ verdict, base, settings string }{
 		ssl.quorum.keyStore.passwordPath=myid ssl.quorum.trustStore.location=other ssl.quorum.trustStore.password=p
 		ssl.quorum.trustStore.passwordPath=myid`},
 
-	{"harmless", "", `observerMasterPort=2191 globalOutstandingLimit=1 preAllocSize=1 snapCount=2 commitLogCount=1 snapSizeLimitInKb=1
+	{"harmless", "", `enforceQuota=true observerMasterPort=2191 globalOutstandingLimit=1 preAllocSize=1 snapCount=2 commitLogCount=1 snapSizeLimitInKb=1
 		txnLogSizeLimitInKb=1 fsync.warningthresholdms=1 maxResponseCacheSize=1 maxGetChildrenResponseCacheSize=1 autopurge.snapRetainCount=3
 		autopurge.purgeInterval=1 syncEnabled=false observer.syncEnabled=false watchManagerName=W watcherCleanThreadsNum=1 watcherCleanThreshold=1
 		watcherCleanIntervalInSeconds=1 maxInProcessingDeadWatchers=1 bitHashCacheSize=1 fastleader.minNotificationInterval=1
@@ -72,7 +72,7 @@ var guide = []struct{ verdict, base, settings string }{
 		ssl.quorum.enabledProtocols=TLSv1.2 ssl.quorum.ciphersuites=C ssl.quorum.clientAuth=none ssl.quorum.handshakeDetectionTimeoutMillis=1
 		sslQuorumReloadCertFiles=true`},
 
-	{"blocking", "", `enforceQuota=true emulate353TTLNodes=true audit.enable=true audit.impl.class=A group.1=1:2:3 weight.1=2 oraclePath=o
+	{"blocking", "", `emulate353TTLNodes=true audit.enable=true audit.impl.class=A group.1=1:2:3 weight.1=2 oraclePath=o
 		localSessionsEnabled=true skipACL=yes jute.maxbuffer=8000000 DigestAuthenticationProvider.enabled=false
 		DigestAuthenticationProvider.digestAlg=SHA-256 IPAuthenticationProvider.usexforwardedfor=true ensembleAuthName=e authProvider.1=com.example.P
 		allowSaslFailedClients=true kerberos.canonicalizeHostNames=true fips-mode=true admin.needClientAuth=true admin.forceHttps=true

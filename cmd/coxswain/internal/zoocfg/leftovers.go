@@ -53,7 +53,7 @@ func effect(key, value string) (note string, loss bool) {
 	case key == "reconfigEnabled":
 		return "reconfig is not supported; use coxswain members", false
 	case key == "enforceQuota":
-		return "hard quota limits are always enforced, but a take-over does not copy quotas", !off
+		return "hard quota limits are always enforced", false
 	case key == "allowSaslFailedClients", key == "maintain_connection_despite_sasl_failure":
 		return "clients whose SASL login fails are disconnected", !off
 	case key == "letAnySaslUserDoX":
