@@ -72,11 +72,19 @@ type itemCountsJSON struct {
 	// FailedElsewhere counts the unclaimed items that came here because they failed in another queue.
 	// They are also counted in their state, which is not failed.
 	FailedElsewhere int64 `json:"failed_elsewhere,omitempty"`
+
+	attemptsMax int64 // most unsuccessful attempts of an item that has not failed for good
 }
 
 func (c *itemCountsJSON) add(item recipes.ItemInfo) {
 	if item.State != recipes.ItemFailed && item.State != recipes.ItemClaimed && item.From() != "" {
 		c.FailedElsewhere++
+	}
+	if item.State == recipes.ItemClaimed {
+		item.Attempts-- // the current attempt may succeed
+	}
+	if item.State != recipes.ItemFailed {
+		c.attemptsMax = max(c.attemptsMax, item.Attempts)
 	}
 	switch item.State {
 	case recipes.ItemReady:
@@ -105,6 +113,8 @@ type queueSummaryJSON struct {
 	// Counts holds the items by state; absent if the listing has too many items to count.
 	Counts     *itemCountsJSON `json:"counts,omitempty"`
 	Unreadable bool            `json:"unreadable,omitempty"` // the caller may not read the queue, so the numbers are unknown
+
+	failed int64 // for metrics only; see countFailed
 }
 
 func getQueues(r *request) error {
@@ -129,6 +139,9 @@ func getQueues(r *request) error {
 	countable := int64(itemsCountedMax)
 	for _, path := range slices.Compact(paths[:min(len(paths), queuesListedMax)]) {
 		summary, err := r.summarizeQueue(path, countable)
+		if err == nil && asMetrics {
+			summary.failed, err = r.countFailed(summary)
+		}
 		summary.Unreadable = errors.Is(err, client.ErrNoAuth)
 		if err != nil && !summary.Unreadable {
 			return err

@@ -1,18 +1,26 @@
 package gateway
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/metric"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/openapi"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-const mediaMetrics = mediaText + "; version=0.0.4; charset=utf-8"
+const (
+	mediaMetrics    = mediaText + "; version=0.0.4; charset=utf-8"
+	movedCountedMax = itemsCountedMax / queuesListedMax
+)
 
 var queuesFormatParam = param{"format", "prometheus: respond in Prometheus's text format, as for its Accept header", openapi.Enum("json", "prometheus")}
 
@@ -31,6 +39,29 @@ func (r *request) wantsMetrics() (bool, error) {
 	}
 }
 
+// countFailed returns the number of failed items in q, however large its backlog. If q was too large
+// to count, items that failed in another queue are found only among its first movedCountedMax.
+func (r *request) countFailed(q queueSummaryJSON) (int64, error) {
+	if q.Counts != nil {
+		return q.Counts.Failed + q.Counts.FailedElsewhere, nil
+	}
+	n, err := queueitem.CountFailed(r.ctx, r.client, q.Queue)
+	if err != nil {
+		return 0, err
+	}
+	items := nodepath.Join(q.Queue, layout.ItemsName)
+	page, err := r.client.ChildrenPage(r.ctx, items, "", movedCountedMax)
+	for _, child := range page.Children {
+		if path := nodepath.Join(items, child.Name); layout.IsDeliverable(path) && queueitem.HasFailed(path) {
+			n++
+		}
+	}
+	if errors.Is(err, client.ErrNoNode) {
+		err = nil
+	}
+	return n, err
+}
+
 // labelEscaper escapes a label value for Prometheus's text format. Go's quoting cannot be used,
 // because Prometheus rejects its other escapes, such as \u00a0.
 var labelEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
@@ -41,6 +72,7 @@ func (list *queuesJSON) metrics(now time.Time) []byte {
 	length := newGauge(metric.QueueLength)
 	items := newGauge(metric.QueueItems)
 	failed := newGauge(metric.QueueFailedItems)
+	attempts := newGauge(metric.QueueAttemptsMax)
 	oldest := newGauge(metric.QueueOldestAgeSeconds)
 	consumers := newGauge(metric.QueueConsumers)
 	paused := newGauge(metric.QueuePaused)
@@ -54,6 +86,7 @@ func (list *queuesJSON) metrics(now time.Time) []byte {
 		}
 		queue := `queue="` + labelEscaper.Replace(q.Queue) + `"`
 		length.add(queue, q.Length)
+		failed.add(queue, q.failed)
 		consumers.add(queue, q.Consumers)
 		paused.add(queue, oneIf(q.Paused))
 		for _, s := range q.Schedules {
@@ -68,7 +101,7 @@ func (list *queuesJSON) metrics(now time.Time) []byte {
 		items.add(state(recipes.ItemDelayed), q.Counts.Delayed)
 		items.add(state(recipes.ItemFailed), q.Counts.Failed)
 		items.add(state(recipes.ItemBlocked), q.Counts.Blocked)
-		failed.add(queue, q.Counts.Failed+q.Counts.FailedElsewhere)
+		attempts.add(queue, q.Counts.attemptsMax)
 		var age time.Duration
 		if q.Counts.Ready > 0 {
 			// Keep the age from being negative if the leader's clock is ahead of this server's.
@@ -77,7 +110,7 @@ func (list *queuesJSON) metrics(now time.Time) []byte {
 		oldest.add(queue, float64(age.Milliseconds())/1000)
 	}
 	incomplete.add("", oneIf(missing))
-	return slices.Concat(length.text, items.text, failed.text, oldest.text, consumers.text, paused.text, overdue.text, incomplete.text)
+	return slices.Concat(length.text, items.text, failed.text, attempts.text, oldest.text, consumers.text, paused.text, overdue.text, incomplete.text)
 }
 
 func oneIf(condition bool) int {

@@ -49,6 +49,41 @@ func TestQueueMetricsCountFailedItemsInAnyQueue(t *testing.T) {
 	})
 }
 
+func TestQueueMetricsCountFailedItemsBehindBacklog(t *testing.T) {
+	if testing.Short() {
+		t.Skip("adds 200,000 items")
+	}
+	withJobs(t, "ab", func(t *testing.T, s *site, session string) {
+		for _, policy := range []string{"max_attempts=1&", "max_attempts=1&to=dead&"} {
+			s.batch(t, policy, s.batch(t, policy+"take=1", "", session).finish("retry"), session)
+		}
+		for _, queue := range []string{"q", "dead"} {
+			ops := strings.Repeat(`,{"enqueue":{"queue":"`+queue+`","text":"x"}}`, 1000)
+			for range 100 {
+				s.expect(t, 200, "POST /v1/transactions", `{"then":[`+ops[1:]+`]}`)
+			}
+		}
+		s.run(t, []step{
+			{"GET /v1/queues?format=prometheus", "", "", 200, `coxswain_queue_failed_items{queue="/queues/q"} 1` + "\n"},
+			{"GET /v1/queues?format=prometheus", "", "", 200, `coxswain_queue_failed_items{queue="/queues/dead"} 1` + "\n"},
+			{"GET /v1/queues?format=prometheus", "", "", 200, "\ncoxswain_queues_incomplete 1\n"},
+		})
+	})
+}
+
+func TestQueueMetricsCountUnsuccessfulAttempts(t *testing.T) {
+	withJobs(t, "a", func(t *testing.T, s *site, session string) {
+		expect := func(attempts string) {
+			t.Helper()
+			s.run(t, []step{{"GET /v1/queues?format=prometheus", "", "", 200, `coxswain_queue_attempts_max{queue="/queues/q"} ` + attempts + "\n"}})
+		}
+		running := s.batch(t, "take=1", "", session)
+		expect("0")
+		s.batch(t, "", running.finish("retry"), session)
+		expect("1")
+	})
+}
+
 func TestQueueMetricsFollowPermissions(t *testing.T) {
 	t.Parallel()
 	c := decoy.Start(t, 1)
