@@ -105,6 +105,9 @@ suite.migration-demo = -tags interop ./internal/test/dropin -run TestInteropMigr
 suite.migration-model = ./internal/core/migration -run TestModel -schedules=100000
 ## migrate with 20 switches, kills in every phase, chaos and Kafka (needs root and Maven)
 suite.migration = -tags interop ./internal/test/dropin -run TestMigration -timeout 60m
+## fire each queue alert in Prometheus, on the manual's secured cluster; takes 8 minutes (needs root and prometheus)
+alerts: binaries
+	unshare --net bash deploy/testdata/alerts.sh
 ## run the image, the chart and the Debian package on real engines, and Kubernetes on coxswain; TESTS=TestDocker selects (root)
 suite.test-engines = -tags engines ./internal/test/engines -run '^($(TESTS))$$' -timeout 2h
 ## run the Kubernetes API server's storage tests on the etcd port, and lint their module; TESTS=List selects
@@ -173,7 +176,7 @@ stability reach: binaries
 clients-load: export PATH := $(PATH):/usr/sbin
 
 GO_SUITES := $(patsubst suite.%,%,$(filter suite.%,$(.VARIABLES)))
-ALL_SUITES = $(GO_SUITES) simulate zookeeper-suites test-apiserver repeat fuzz bench bench-peers bench-jobs
+ALL_SUITES = $(GO_SUITES) simulate alerts zookeeper-suites test-apiserver repeat fuzz bench bench-peers bench-jobs
 .PHONY: suite $(ALL_SUITES)
 
 $(GO_SUITES):

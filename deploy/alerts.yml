@@ -1,4 +1,4 @@
-# Prometheus alert rules for all servers in a job named coxswain. prometheus.yml defines that job.
+# Prometheus alert rules for the jobs coxswain and coxswain-queues, which prometheus.yml defines.
 groups:
   - name: coxswain
     rules:
@@ -93,9 +93,29 @@ groups:
           description: The server cannot follow the cluster, and responds from its last copy of the services.
           runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswaindnsstale
 
-      # These rules need a scrape of /v1/queues; see docs/metrics.md.
+      # Every server reports the same queues, so the remaining rules merge their samples.
+      - alert: CoxswainQueueScrapeDown
+        expr: max without (instance, pod) (up{job="coxswain-queues"}) == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: No server reports the queue metrics
+          description: The other queue alerts cannot fire. Prometheus's list of targets shows the error.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainqueuescrapedown
+
+      - alert: CoxswainQueueScrapeIncomplete
+        expr: min without (instance, pod) (coxswain_queues_incomplete) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Some queue metrics are missing
+          description: A queue is unreadable, or there are too many queues or jobs, so some queue alerts cannot fire.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainqueuescrapeincomplete
+
       - alert: CoxswainJobsFailed
-        expr: max without (instance) (coxswain_queue_failed_items) > 0
+        expr: max without (instance, pod) (coxswain_queue_failed_items) > 0
         for: 5m
         labels:
           severity: warning
@@ -104,8 +124,37 @@ groups:
           description: Read their errors, and requeue or discard them.
           runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainjobsfailed
 
+      - alert: CoxswainJobKeepsFailing
+        expr: max without (instance, pod) (coxswain_queue_attempts_max unless coxswain_queue_paused == 1) >= 10
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A job in {{ $labels.queue }} has failed {{ $value }} times"
+          description: It is still being retried. Read its errors, and fix the cause or cancel it.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainjobkeepsfailing
+
+      # The last condition excludes a queue that collects other queues' failed jobs.
+      - alert: CoxswainJobsNotTaken
+        expr: |
+          max without (instance, pod) (
+            coxswain_queue_oldest_age_seconds unless coxswain_queue_paused == 1
+            unless ignoring (state) coxswain_queue_items{state="claimed"} > 0
+            unless coxswain_queue_failed_items > ignoring (state) coxswain_queue_items{state="failed"}
+          ) > 60
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "No worker takes the jobs in {{ $labels.queue }}"
+          description: Jobs are ready, but none is running. Start a worker, or pause the queue.
+          runbook_url: https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainjobsnottaken
+
       - alert: CoxswainScheduleOverdue
-        expr: max without (instance) (coxswain_queue_schedule_overdue_seconds) > 60
+        expr: |
+          max without (instance, pod) (
+            coxswain_queue_schedule_overdue_seconds unless ignoring (schedule) coxswain_queue_paused == 1
+          ) > 60
         for: 5m
         labels:
           severity: warning

@@ -116,6 +116,8 @@ monitoring:
   # A PodMonitor and a PrometheusRule for the Prometheus Operator.
   podMonitor: false
   rules: false
+  # The PodMonitor also scrapes the queues, as the user prometheus; see docs/metrics.md.
+  queues: false
   # A ConfigMap for Grafana's dashboard sidecar.
   dashboard: false
   # Labels by which Prometheus selects these objects.

@@ -192,8 +192,9 @@ func (p *prometheus) firing(t *testing.T) (alerts []string) {
 	return alerts
 }
 
-// checkDashboard evaluates what the panels of the dashboard show. All but that of the problems show something while all is well.
-func checkDashboard(t *testing.T, p *prometheus) {
+// checkDashboard evaluates the dashboard's panels for either the queues or the servers. All but that
+// of the problems show something while all is well.
+func checkDashboard(t *testing.T, p *prometheus, queues bool) {
 	t.Helper()
 	text, err := os.ReadFile(deployed(t, "grafana.json"))
 	if err != nil {
@@ -210,6 +211,9 @@ func checkDashboard(t *testing.T, p *prometheus) {
 	}
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
+			if strings.Contains(target.Expr, "coxswain_queue_") != queues {
+				continue
+			}
 			shown := p.query(t, strings.ReplaceAll(target.Expr, "$instance", ".*"))
 			if (len(shown) == 0) != strings.HasPrefix(target.Expr, "coxswain_problem") {
 				t.Errorf("the panel %q shows %d series of %s", panel.Title, len(shown), target.Expr)

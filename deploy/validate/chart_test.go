@@ -23,7 +23,7 @@ import (
 
 const (
 	everything = "backup.enabled=true,networkPolicy.enabled=true,superUser.secretName=root,tls.certManager.enabled=true," +
-		"monitoring.podMonitor=true,monitoring.rules=true,monitoring.dashboard=true,antiAffinity=preferred,image.pullSecrets={registry}," +
+		"monitoring.podMonitor=true,monitoring.queues=true,monitoring.rules=true,monitoring.dashboard=true,antiAffinity=preferred,image.pullSecrets={registry}," +
 		"mirrors.app.path=/app,mirrors.app.from=source:7181,mirrors.app.secretName=source," +
 		"nodeSelector.disk=ssd,tolerations[0].operator=Exists,priorityClassName=high,storage.className=fast,extraEnv[0].name=OTEL_SDK_DISABLED"
 	restoring = "stopped=true,restore.file="

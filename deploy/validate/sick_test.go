@@ -219,7 +219,7 @@ func TestSickServersAreNoticed(t *testing.T) {
 	c.cox("put", "/written", "x") // there are latencies of what was asked for only
 	c.problems.scrape(t)
 	c.problems.scrape(t)
-	checkDashboard(t, c.problems)
+	checkDashboard(t, c.problems, false)
 	for _, s := range []struct {
 		name, code, log string
 		sicken, mend    func()

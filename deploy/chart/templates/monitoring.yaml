@@ -11,22 +11,28 @@ spec:
   selector:
     matchLabels: {{ include "coxswain.selector" . }}
   podMetricsEndpoints:
-    - port: admin
+    {{- range $port := ternary (list "admin" "http") (list "admin") (eq (toJson .Values.monitoring.queues) "true") }}
+    - port: {{ $port }}
+      {{- if eq $port "http" }}
+      path: /v1/queues
+      params: {format: [prometheus]}
+      {{- end }}
       scheme: https
       relabelings:
-        - {targetLabel: job, replacement: coxswain}
+        - {targetLabel: job, replacement: {{ eq $port "http" | ternary "coxswain-queues" "coxswain" }}}
         - {targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
       tlsConfig:
-        serverName: {{ $name }}-client.{{ .Release.Namespace }}.svc
-        {{- if .Values.tls.certManager.enabled }}
+        serverName: {{ $name }}-client.{{ $.Release.Namespace }}.svc
+        {{- if $.Values.tls.certManager.enabled }}
         ca: {secret: {name: {{ $name }}-prometheus, key: ca.crt}}
         cert: {secret: {name: {{ $name }}-prometheus, key: tls.crt}}
         keySecret: {name: {{ $name }}-prometheus, key: tls.key}
         {{- else }}
-        ca: {secret: {name: {{ include "coxswain.tlsSecret" . }}, key: ca.pem}}
-        cert: {secret: {name: {{ include "coxswain.tlsSecret" . }}, key: client-prometheus.pem}}
-        keySecret: {name: {{ include "coxswain.tlsSecret" . }}, key: client-prometheus.key}
+        ca: {secret: {name: {{ include "coxswain.tlsSecret" $ }}, key: ca.pem}}
+        cert: {secret: {name: {{ include "coxswain.tlsSecret" $ }}, key: client-prometheus.pem}}
+        keySecret: {name: {{ include "coxswain.tlsSecret" $ }}, key: client-prometheus.key}
         {{- end }}
+    {{- end }}
 {{- end }}
 {{- if .Values.monitoring.rules }}
 ---
@@ -63,7 +69,7 @@ spec:
     "labels" (merge (dict "severity" "warning") $owner)
     "annotations" (dict
       "summary" "An enabled mirror has no standby"
-      "description" "It has never applied a batch, or was promoted. Check the mirror's log. After a failover, keep the mirror until the old source is read-only."
+      "description" "It has never applied a batch, or was promoted. Check the mirror's log, or fail back."
       "runbook_url" "https://github.com/coxswain-io/coxswain/blob/main/docs/alerts.md#coxswainmirrormissing"))) }}
   {{- end }}
   {{- end }}

@@ -17,6 +17,10 @@ spec:
         {{- range .Values.networkPolicy.admin }}
         - {{ toJson . }}
         {{- end }}
+    {{- if and .Values.monitoring.queues .Values.networkPolicy.admin }}
+    - ports: [{port: 7184}]
+      from: {{ toJson .Values.networkPolicy.admin }}
+    {{- end }}
     {{- if .Values.mirrors }}
     - ports: [{port: 7181}]
       from:
