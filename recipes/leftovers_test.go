@@ -192,6 +192,28 @@ func TestRateLimiterFollowsCallersAfterSetACL(t *testing.T) {
 	})
 }
 
+// An import recreates a limiter that has an ACL as a persistent node with the same data.
+func TestRateLimiterCopyFollowsCallers(t *testing.T) {
+	onLimiterServer(t, func(t *testing.T) {
+		c := dial(t)
+		must(t, recipes.NewRateLimiter(c, "/r", 0.001, 1).Wait(within(t), 1))
+		original, err := c.Get(within(t), "/r")
+		must(t, err)
+		_, _, err = c.Create(within(t), "/copy", original.Data)
+		must(t, err)
+
+		var served atomic.Int64
+		l := recipes.NewRateLimiter(c, "/copy", 10, 1)
+		defer keepWaiting(t, l, 1, &served)()
+		time.Sleep(16 * time.Second)
+		wantServed(t, &served, 3, time.Second, 9, 11)
+
+		must(t, l.SetLimit(within(t), 5, 1))
+		time.Sleep(time.Second)
+		wantServed(t, &served, 20, time.Second, 4, 6)
+	})
+}
+
 func TestRateLimiterKeepsStoredLimit(t *testing.T) {
 	onVirtualServer(t, func(t *testing.T) {
 		c := dial(t)

@@ -20,7 +20,10 @@ func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Ch
 	// node by its czxid, which clients before 0.12.0 do not.
 	_, inspected := op.Guard.Czxid()
 	stored.Vacant = txn.Rules.Has(feature.NestedBuckets) && inspected && n.isPlainParent() && n.data.len() == 0
-	stored.Provisional = stored.Vacant || txn.Rules.Has(feature.Provisional) && n.followsCallers()
+	before, _ := tokenbucket.Parse(n.Data())
+	stored.Marks = txn.Rules.Has(feature.CopiedLimits)
+	copied := stored.Marks && before.Follows && n.Kind() == Persistent // a kept container is exported as persistent
+	stored.Provisional = stored.Vacant || copied || txn.Rules.Has(feature.Provisional) && n.followsCallers()
 	refilled, count, err := tokenbucket.Apply(stored, op.Data, now)
 	if err != nil {
 		code := CodeBadArguments
@@ -30,8 +33,7 @@ func (t *Tree) reserve(txn Txn, op *Op, n *Node, changes []Change) (Result, []Ch
 		return Result{}, nil, &Error{Code: code, Path: op.Path, Detail: err.Error()}
 	}
 	next := n.withData(txn, &Op{Data: refilled.Encode()})
-	before, _ := tokenbucket.Parse(n.Data())
-	if stored.Provisional {
+	if stored.Provisional && !copied {
 		next.setBucketRole(!tokenbucket.IsSetLimit(op.Data))
 		next.lingerAfter(n, before, refilled)
 		next.hash = next.contentHash() + next.metaHash()

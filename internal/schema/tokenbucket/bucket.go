@@ -36,6 +36,9 @@ type Bucket struct {
 	// Reused is the token number that follows those which the latest request took from Free, or 0
 	// if it took none from Free.
 	Reused int64
+	// Follows marks a provisional bucket, so that it stays one in a copy of its node. It is stored as
+	// "yielding":false, because clients before 0.12.0 reject unknown fields.
+	Follows bool
 }
 
 // Parse decodes a bucket and reports whether it is valid. It does not use encoding/json, because
@@ -70,6 +73,7 @@ func Parse(data []byte) (Bucket, bool) {
 			debt, err = strconv.ParseFloat(value, 64)
 		case `"yielding"`:
 			b.Yielding, err = strconv.ParseBool(value)
+			b.Follows = !b.Yielding
 		case `"free"`:
 			free = value
 		case `"reused"`:
@@ -124,6 +128,8 @@ func (b Bucket) Encode() []byte {
 	}
 	if b.Yielding {
 		data = append(data, `,"yielding":true`...)
+	} else if b.Follows {
+		data = append(data, `,"yielding":false`...)
 	}
 	return fmt.Appendf(data, `,"tokens":%s,"taken":%d,"clock_ms":%d}`, decimal(max(b.Level, 0)), b.Taken, b.WallMS)
 }

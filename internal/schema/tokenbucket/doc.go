@@ -26,7 +26,8 @@
 //
 // Since feature level 16, a bucket is provisional until [SetLimit] stores a limit in it. Each
 // reservation then carries its caller's limit. The caller's burst always applies. Its rate applies
-// if it is lower, or if no caller has requested the current rate for 15 seconds.
+// if it is lower, or if no caller has requested the current rate for 15 seconds. Since level 17, the
+// bucket's data records that it is provisional, because an export loses the node's role.
 //
 // # Time
 //

@@ -114,6 +114,7 @@ type Node struct {
 	NeverYields bool // the cluster refills the bucket even if older clients have used it recently
 	Forgives    bool // [Forgive] is a valid request
 	Provisional bool // no limit is stored, so the bucket follows [WithLimit]
+	Marks       bool // [Bucket].Follows is maintained
 	Vacant      bool // the node is empty, and [WithLimit] may start a full bucket in it
 }
 
@@ -134,6 +135,7 @@ func Apply(n Node, request []byte, now Time) (b Bucket, count int64, err error) 
 	}
 	b.Yielding = b.Yielding && yielded
 	b.Reused = 0
+	b.Follows = n.Marks && n.Provisional && action != actionSetLimit
 	if b.Taken < 0 || b.Taken > takenMax {
 		b.Taken, b.Free = 0, nil
 	}
