@@ -1,15 +1,20 @@
 package server
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"net"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/base/metric"
+	"github.com/coxswain-io/coxswain/internal/base/wholefile"
 	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/service/audit"
 	"github.com/coxswain-io/coxswain/session"
@@ -23,7 +28,13 @@ type auditor struct {
 	conns   *connections
 	file    *audit.Log // nil if disabled
 	failing atomic.Bool
+
+	unclean bool       // the previous run may have lost records, and the log does not say so yet
+	logged  znode.Zxid // the last zxid that it logged
 }
+
+// auditOpenName is the file in the data directory that exists while the audit log may be incomplete.
+const auditOpenName = "audit.open"
 
 func (a *auditor) open() error {
 	c := &a.config
@@ -32,6 +43,12 @@ func (a *auditor) open() error {
 	}
 	if err := audit.CheckFile(c.AuditLog); err != nil {
 		return fmt.Errorf("the audit log is not writable; fix that, or choose another --audit-log: %w", err)
+	}
+	marker := filepath.Join(c.DataDir, auditOpenName)
+	if _, err := os.Stat(marker); !errors.Is(err, fs.ErrNotExist) {
+		a.unclean, a.logged = true, audit.LastZxid(c.AuditLog)
+	} else if err := createMarker(marker); err != nil {
+		return fmt.Errorf("cannot record that the audit log is open: %w", err)
 	}
 	a.file = audit.Open(audit.Config{
 		File: c.AuditLog, Size: int64(min(c.AuditLogSize, math.MaxInt64)), Lossless: !c.AuditOptional, Log: a.log, Changed: a.setError,
@@ -43,7 +60,29 @@ func (a *auditor) close() error {
 	if a.file == nil {
 		return nil
 	}
-	return a.file.Close()
+	if err := a.file.Close(); err != nil || a.unclean {
+		return err
+	}
+	_ = os.Remove(filepath.Join(a.config.DataDir, auditOpenName)) // a failure only causes a needless gap record
+	return nil
+}
+
+// createMarker creates an empty file that survives a power failure.
+func createMarker(name string) error {
+	f, err := wholefile.Create(name)
+	if err != nil {
+		return err
+	}
+	return f.Commit()
+}
+
+// markGap records which writes an unclean stop may have left out of the log. last is the cluster's
+// zxid once no write of the previous run can be applied any more, and before any write of this run.
+func (a *auditor) markGap(last znode.Zxid) {
+	if a.unclean {
+		a.file.Gap(a.logged, last)
+		a.unclean = false
+	}
 }
 
 // setError records whether the audit log is writable; err is nil if it is. With --audit-required,

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -51,6 +52,48 @@ func TestTheAuditLogTellsWhoHasDoneWhat(t *testing.T) {
 					t.Errorf("line %d is %s, want %s", i+1, lines[i], part)
 				}
 			}
+		}
+	})
+}
+
+func TestAuditLogMarksGapAfterCrash(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		dir, file := t.TempDir(), filepath.Join(t.TempDir(), "audit")
+		run := func(paths ...string) string {
+			s := startOne(t, func(c *Config) { c.DataDir, c.AuditLog = dir, file })
+			if _, err := os.Stat(filepath.Join(dir, auditOpenName)); err != nil {
+				t.Fatal(err)
+			}
+			for _, path := range paths {
+				p := open(t, s)
+				p.ask(create(path))
+				p.next()
+			}
+			if err := s.Close(); err != nil {
+				t.Fatal(err)
+			}
+			content, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return string(content)
+		}
+		written := run("/a", "/b", "/c") // zxids 2, 4 and 6
+		if got := run(); got != written {
+			t.Fatalf("after a clean stop, the log has\n%s", got)
+		}
+
+		// A crash leaves the marker, and a log that ends within the second line.
+		cut := written[:strings.Index(written, "/b")]
+		if err := errors.Join(os.WriteFile(file, []byte(cut), 0o600), createMarker(filepath.Join(dir, auditOpenName))); err != nil {
+			t.Fatal(err)
+		}
+		marked := run()
+		if !strings.HasSuffix(marked, `did not stop cleanly","zxid_from":2,"zxid_to":6}`+"\n") {
+			t.Fatalf("after a crash, the log has\n%s", marked)
+		}
+		if got := run(); got != marked {
+			t.Fatalf("after another clean stop, the log has\n%s", got)
 		}
 	})
 }

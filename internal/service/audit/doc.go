@@ -13,7 +13,7 @@
 // clients meanwhile.
 //
 // A server logs only the changes that its own clients requested, so every server needs an audit
-// log. If a process is killed, its last lines may be lost.
+// log. If a process is killed, its last lines may be lost; [Log.Gap] marks the place.
 //
 // # Concurrency
 //

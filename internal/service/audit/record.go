@@ -60,8 +60,8 @@ func operationsOf(ops []znode.Op) []operation {
 	return all
 }
 
-// A record is a queued event that becomes one or more lines: a login, a write with its outcome, or
-// a count of dropped records.
+// A record is a queued event that becomes one or more lines: a login, a write with its outcome, a
+// count of dropped records, or a gap.
 type record struct {
 	time     time.Time
 	client   *Client
@@ -69,6 +69,7 @@ type record struct {
 	write    *Write // nil for a login
 	outcome  []byte
 	replayed bool
+	gap      *gap
 	lost     int // if positive, the number of dropped records
 	next     int // index of the first operation in write that has not been formatted yet
 }
@@ -89,6 +90,9 @@ type line struct {
 	Result    string `json:"result"`
 	Zxid      uint64 `json:"zxid,omitempty"`     // zxid of the change
 	Replayed  bool   `json:"replayed,omitempty"` // a retry that changed nothing
+
+	ZxidFrom *znode.Zxid `json:"zxid_from,omitempty"` // the first and last zxid of a gap
+	ZxidTo   *znode.Zxid `json:"zxid_to,omitempty"`
 }
 
 // appendTo formats the remaining lines of r into b. It stops early if b reaches about linesBytes,
@@ -101,6 +105,10 @@ func (r *record) appendTo(b *bytes.Buffer) (complete bool) {
 	switch {
 	case r.lost > 0:
 		l.Operation, l.Result = "audit log", fmt.Sprintf("%d requests before this line are missing: the file could not be written", r.lost)
+		l.appendTo(b)
+	case r.gap != nil:
+		l.Operation, l.Result = "audit log", "records may be missing: the server did not stop cleanly"
+		l.ZxidFrom, l.ZxidTo = &r.gap.from, &r.gap.to
 		l.appendTo(b)
 	case r.write == nil:
 		l.Operation = "login"
