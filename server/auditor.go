@@ -73,7 +73,7 @@ func createMarker(name string) error {
 	if err != nil {
 		return err
 	}
-	return f.Commit()
+	return f.Finish()
 }
 
 // markGap records which writes an unclean stop may have left out of the log. last is the cluster's

@@ -13,6 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // conn is a client connection, which carries at most one session. The reader goroutine decodes
@@ -45,7 +46,8 @@ type conn struct {
 
 	// Owned by the reader.
 	frames        *wire.FrameReader
-	reservedFrame io.Reader // reads a frame whose memory is reserved; see [conn.reserveFrame]
+	lastZxid      znode.Zxid // the latest zxid that the client had seen when it connected
+	reservedFrame io.Reader  // reads a frame whose memory is reserved; see [conn.reserveFrame]
 	request       *wire.Request
 	arrived       time.Duration // when request arrived, from [measure.Now]
 	trace         *wire.Trace   // the request's trace; may be nil

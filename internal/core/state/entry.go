@@ -33,6 +33,8 @@ const (
 	commandJoin
 	commandCloseUpload
 
+	commandRestarted // since feature.RestartSkips
+
 	commandUnknown // the first kind that this release does not know
 )
 

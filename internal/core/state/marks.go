@@ -13,7 +13,7 @@ const (
 	// ancestorsMax is the maximum length of marks.ancestors. It is part of feature level 17.
 	ancestorsMax = 64
 
-	marksFields = 3 // including the section
+	marksFields = 4 // including the section
 )
 
 // marks holds the facts about a cluster's past that its nodes do not show. It is empty below
@@ -21,6 +21,7 @@ const (
 type marks struct {
 	ancestors  []ancestor // the states from which this cluster was restored, oldest first
 	sequential string     // the latest sequential node that was neither ephemeral nor a queue item
+	restarts   restarts
 }
 
 // An ancestor identifies a past state.
@@ -29,7 +30,9 @@ type ancestor struct {
 	zxid    znode.Zxid
 }
 
-func (m *marks) empty() bool { return len(m.ancestors) == 0 && m.sequential == "" }
+func (m *marks) empty() bool {
+	return len(m.ancestors) == 0 && m.sequential == "" && m.restarts.timeMS == 0
+}
 
 func (m marks) clone() marks {
 	m.ancestors = slices.Clone(m.ancestors)
@@ -42,7 +45,7 @@ func (m *marks) appendTo(b []byte) []byte {
 	for _, a := range m.ancestors {
 		b = wire.AppendUint(wire.AppendBytes(wire.AppendArray(b, 2), a.cluster[:]), uint64(a.zxid))
 	}
-	return wire.AppendString(b, m.sequential)
+	return m.restarts.appendTo(wire.AppendString(b, m.sequential))
 }
 
 func decodeMarks(d *wire.Decoder) (m marks) {
@@ -51,6 +54,7 @@ func decodeMarks(d *wire.Decoder) (m marks) {
 		m.ancestors = append(m.ancestors, ancestor{decodeCluster(d), znode.Zxid(d.Uint())})
 	}
 	m.sequential = d.String()
+	m.restarts = decodeRestarts(d)
 	return m
 }
 
