@@ -40,7 +40,7 @@ func New(expression, zoneName string) (c Calendar, stored string, _ error) {
 	if zoneName != "" && !unicode.IsUpper(rune(zoneName[0])) {
 		return c, "", unknownZone(zoneName)
 	}
-	stored = withSundayAsSeven(expression)
+	stored = withPortableSunday(expression)
 	c, err = Parse(stored, zone)
 	if err == nil {
 		err = checkSteps(stored)

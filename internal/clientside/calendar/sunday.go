@@ -15,12 +15,14 @@ var untilSeven = regexp.MustCompile(`^(?:([0-7])-)?7(?:/([1-9]))?$`)
 // untilSunday matches a range of weekdays that ends with Sunday, and starts with another day.
 var untilSunday = regexp.MustCompile(`(?i)^(mon|tue|wed|thu|fri|sat|[1-6])-(?:sun|7)(/[1-9])?$`)
 
-// withSundayAsSeven rewrites a range such as SAT-SUN in the weekday field as 6-7.
-func withSundayAsSeven(expression string) string {
+// withPortableSunday rewrites SAT-SUN in the weekday field as 6-7, and 7L or 7#1 with 0.
+func withPortableSunday(expression string) string {
 	start := strings.LastIndexFunc(strings.TrimRightFunc(expression, unicode.IsSpace), unicode.IsSpace) + 1
 	parts := strings.Split(expression[start:], ",")
 	for i, part := range parts {
-		if match := untilSunday.FindStringSubmatch(strings.TrimSpace(part)); match != nil {
+		if strings.HasPrefix(part, "7L") || strings.HasPrefix(part, "7#") {
+			parts[i] = "0" + part[1:]
+		} else if match := untilSunday.FindStringSubmatch(strings.TrimSpace(part)); match != nil {
 			if day := slices.Index([]string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}, strings.ToLower(match[1])); day > 0 {
 				match[1] = strconv.Itoa(day)
 			}
