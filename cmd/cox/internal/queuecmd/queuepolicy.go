@@ -77,12 +77,16 @@ func endByStatus(c *command.Call, ctx context.Context, job *recipes.Delivery, ex
 	switch status, _ := exit.Status(); status {
 	case 0:
 	case p.failStatus:
-		p.MaxAttempts = 1
-		return true, putBack(c, ctx, job, programError(c, exit), p)
+		return true, failForGood(c, ctx, job, programError(c, exit), p)
 	case p.postponeStatus:
 		return true, job.Postpone(ctx, cmp.Or(p.RetryDelay, postponeDefault))
 	}
 	return false, nil
+}
+
+func failForGood(c *command.Call, ctx context.Context, job *recipes.Delivery, cause error, p failurePolicy) error {
+	p.MaxAttempts = 1
+	return putBack(c, ctx, job, cause, p)
 }
 
 // putBack stores cause, and delays the job or fails it after its last attempt.

@@ -104,7 +104,7 @@ func processItem(c *command.Call, cl *client.Client, item *recipes.Delivery, pro
 				_, err = item.Ack(ctx)
 			}
 			if errors.Is(err, client.ErrTooLarge) {
-				return cmp.Or(putBack(c, ctx, item, err, policy), err)
+				return cmp.Or(failForGood(c, ctx, item, err, policy), err)
 			} else if err != nil {
 				return fmt.Errorf("%s was processed, but may be delivered again: %w", item.ID(), err)
 			}

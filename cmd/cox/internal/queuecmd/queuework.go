@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/holdcmd"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
@@ -59,7 +60,9 @@ func work(c *command.Call, path string) error {
 			return err
 		}
 		if exit.Err == nil && result.stores {
-			_, err = job.Finish(ctx, output.data, result.keep)
+			if _, err = job.Finish(ctx, output.data, result.keep); errors.Is(err, client.ErrTooLarge) {
+				return failForGood(c, ctx, job, err, policy) // the program has succeeded, so it must not run again
+			}
 		}
 		return cmp.Or(err, programError(c, exit))
 	}, policy.WorkerOptions)

@@ -2,6 +2,7 @@ package run
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"os/exec"
 	"runtime"
@@ -48,7 +49,13 @@ func (p *Program) start(variables []string) (*process, error) {
 		r.close()
 		return nil, p.startError(err)
 	}
-	go func() { r.done <- cmd.Wait() }()
+	go func() {
+		err := cmd.Wait()
+		if errors.Is(err, exec.ErrWaitDelay) { // it has succeeded, but a child still has its pipe open
+			err = nil
+		}
+		r.done <- err
+	}()
 	return r, nil
 }
 
