@@ -100,6 +100,24 @@ func TestJobReportsEachState(t *testing.T) {
 	})
 }
 
+func TestProgressEndsWithItsAttempt(t *testing.T) {
+	c := view(t, tree(t))
+	q := recipes.NewQueue(c, "/q")
+	for name, end := range map[string]func(*recipes.Delivery) error{
+		"ack":   func(job *recipes.Delivery) error { return errorOf(job.Ack(within(t))) },
+		"retry": func(job *recipes.Delivery) error { return job.Retry(within(t), time.Hour) },
+		"fail":  func(job *recipes.Delivery) error { return job.Fail(within(t), nil) },
+	} {
+		put(t, q, "job")
+		job := take(t, q, "job")
+		must(t, job.Progress(within(t), []byte("40%")))
+		must(t, end(job))
+		if records, _, err := c.Exists(within(t), "/q/.results"); records.NumChildren != 0 || err != nil {
+			t.Errorf("%s has left %d records: %v", name, records.NumChildren, err)
+		}
+	}
+}
+
 func TestMovedJobIsKnownWhereItIs(t *testing.T) {
 	onVirtualServer(t, func(t *testing.T) {
 		c := view(t, tree(t))

@@ -218,7 +218,7 @@ func (t *Tree) apply(txn Txn, op *Op, changes []Change) (Result, []Change, *Erro
 		if err := checkEmpty(n); err != nil {
 			return Result{}, nil, err
 		}
-		return result, t.unlink(&txn, changes, n.at), nil
+		return result, t.dropProgress(&txn, op.Path, t.unlink(&txn, changes, n.at)), nil
 	case OpSet:
 		next := n.withData(txn, op)
 		if err := cmp.Or(mayRaise(txn.Caller, op, n), next.raiseCounters(&txn, op)); err != nil {

@@ -2,8 +2,10 @@ package znode
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
@@ -46,4 +48,20 @@ func (t *Tree) createResult(txn Txn, op *Op, changes []Change) (result Result, _
 		}
 	}
 	return result, changes, nil
+}
+
+// dropProgress deletes an item's progress, if txn has just deleted the item or its claim at path. A
+// result is written with that deletion, so an older record belongs to an attempt that has ended.
+func (t *Tree) dropProgress(txn *Txn, path string, changes []Change) []Change {
+	if t.results.paths.Len() == 0 || !txn.Rules.Has(feature.JobResults) {
+		return changes
+	}
+	item := strings.TrimSuffix(path, "/"+layout.ClaimName)
+	if item == "" || !layout.MayHoldItems(nodepath.Parent(item)) {
+		return changes
+	}
+	if record := t.Get(layout.ResultPath(item)); record.isRecordIn(layout.ResultsName) && record.czxid != txn.Zxid {
+		return t.unlink(txn, changes, record.at)
+	}
+	return changes
 }

@@ -61,6 +61,7 @@ func (t *Tree) deleteTree(txn Txn, op *Op, top *Node, changes []Change) (Result,
 	if marker != nil {
 		changes = t.unlink(&txn, changes, marker.at)
 	}
+	changes = t.dropProgress(&txn, op.Path, changes)
 	return Result{Path: op.Path, Kind: op.Kind, Count: count}, changes, nil
 }
 
