@@ -137,10 +137,10 @@ func (q *Queue) Await(ctx context.Context, id string) (Job, error) {
 			return job, nil
 		}
 		if err == nil {
-			err = q.awaitChange(ctx, job.Path) // every end, and every retry, deletes that node
+			err = failed("await", q.path, q.awaitChange(ctx, job.Path)) // every end, and every retry, deletes that node
 		}
 		if err != nil && !readAgain(ctx, q.c, err) {
-			return Job{}, failed("await", q.path, err)
+			return Job{}, err
 		}
 	}
 }
