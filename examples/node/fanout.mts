@@ -43,6 +43,7 @@ if (order && parts.length > 0) {
 } else {
   const stopping = new AbortController();
   process.once("SIGTERM", () => stopping.abort());
-  const options = { concurrency: 8, maxAttempts: 3, stop: stopping.signal };
+  // Without maxAttempts, a part is retried until it succeeds, so its order always completes.
+  const options = { concurrency: 8, stop: stopping.signal };
   await Promise.all([client.consume("parts", renderPart, options), client.consume("joins", join, options)]);
 }
