@@ -68,6 +68,14 @@ func (s *Survivor) Rights() *state.Rights { return s.state.Rights() }
 // FindSequential returns the path of a node whose children's sequence numbers could repeat, or "".
 func (s *Survivor) FindSequential() string { return s.state.FindSequential("/") }
 
+// Counter returns the sequence counter of the node at path, or 0 if it does not exist.
+func (s *Survivor) Counter(path string) int64 {
+	if n := s.state.Tree().Get(path); n != nil {
+		return n.Created()
+	}
+	return 0
+}
+
 // SkipCounters advances versions and sequence counters by gap, so that the recovered cluster does
 // not reuse values that lost writes may have issued.
 func (s *Survivor) SkipCounters(gap int64) { s.state.SkipCounters("/", gap) }

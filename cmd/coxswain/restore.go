@@ -123,7 +123,11 @@ func restore(c *cli.Context, stderr *logQueue) error {
 		return err
 	}
 	revoked, rightsErr := keepRevocations(c, st, old)
-	gapErr := askSequenceGap(c, "the cluster", func() string { return cmp.Or(st.FindSequential("/"), old.sequential) })
+	suggested := old.suggestGap(st)
+	if suggested > usualGap { // an earlier restore has needed a gap
+		old.sequential = cmp.Or(old.sequential, "/")
+	}
+	gapErr := askSequenceGap(c, "the cluster", suggested, func() string { return cmp.Or(st.FindSequential("/"), old.sequential) })
 	st.RaiseZxid(znode.Zxid(floor))
 	fencesErr := keepFences(st, old.zxid, config.DataDir, len(config.Members) > 1 || old.membersQuestion != nil)
 	if err := askOnce(c, old.membersQuestion, rightsErr, gapErr, fencesErr); err != nil {

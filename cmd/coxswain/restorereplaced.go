@@ -24,6 +24,7 @@ type replacedData struct {
 	zxid       znode.Zxid
 	sequential string // see [state.State.FindSequential]
 	rights     []*state.Rights
+	counters   map[string]int64 // the highest sequence counters of sequential and of the root
 
 	followsBackup   bool  // one of rights is known to be from after the backup
 	membersQuestion error // see checkConfiguredMembers
@@ -33,13 +34,28 @@ func (r *replacedData) add(old *server.Survivor) {
 	r.zxid = max(r.zxid, old.Zxid)
 	r.sequential = cmp.Or(r.sequential, old.FindSequential())
 	r.rights = append(r.rights, old.Rights())
+	for _, path := range []string{"/", r.sequential} {
+		r.counters[path] = max(r.counters[path], old.Counter(path))
+	}
+}
+
+// suggestGap returns a multiple of usualGap that takes the counters of the backup's state st well past
+// the replaced ones, which may include the gaps of earlier restores.
+func (r *replacedData) suggestGap(st *state.State) int64 {
+	var ahead int64
+	for path, counter := range r.counters {
+		if n := st.Tree().Get(path); n != nil {
+			ahead = max(ahead, counter-n.Created())
+		}
+	}
+	return min(((ahead+usualGap/2)/usualGap+1)*usualGap, state.SequenceGapMax)
 }
 
 // checkReplaced reads the data that a restore replaces, or warns if that data is unreadable. It refuses
 // to create a single-server cluster while the replaced data's cluster is still running. A multi-server
 // restore detects that later, when it first contacts its peers.
 func checkReplaced(c *cli.Context, o *options, config server.Config) (*replacedData, error) {
-	dir, r := config.DataDir, new(replacedData)
+	dir, r := config.DataDir, &replacedData{counters: map[string]int64{}}
 	old, err := openReplaced(dir)
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "coxswain: cannot compare fences with the data in %s; if they were higher, restore with --zxid-above (%v)\n", dir, err)

@@ -197,6 +197,10 @@ func TestSecondRestoreAsksOnceAndOnlyAboutRevokedRights(t *testing.T) {
 	expectProgram(t, 1, command, restore(tuesday)...)
 	expectProgram(t, 0, "stay revoked", restore(tuesday, "--sequence-gap", "1000000", "--revoke", listed)...)
 
+	// The same gap would repeat the numbers that the restored cluster has issued.
+	startCommand(t, dir, append([]string{"serve"}, place...)...).stop(t)
+	expectProgram(t, 1, "--replace --sequence-gap 2000000", restore(tuesday)...)
+
 	// Without the data that the first restore moved aside, later revocations are unknown.
 	elsewhere := filepath.Join(t.TempDir(), "data")
 	s.must(copyServerFiles(asidesOf(dir)[0], elsewhere))

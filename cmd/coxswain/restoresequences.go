@@ -10,6 +10,9 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/state"
 )
 
+// usualGap is the --sequence-gap that messages suggest.
+const usualGap = 1_000_000
+
 func sequenceGapFlag() cli.Flag {
 	return &cli.StringFlag{Name: "sequence-gap",
 		Usage: "skip this `NUMBER` of versions and sequence numbers in each node, which lost writes may have issued"}
@@ -28,7 +31,7 @@ func sequenceGap(c *cli.Context) (int64, error) {
 
 // askSequenceGap returns a [question] if the flag is missing and find returns a parent of sequential
 // nodes in source, because neither choice suits every program and a gap cannot be undone.
-func askSequenceGap(c *cli.Context, source string, find func() string) error {
+func askSequenceGap(c *cli.Context, source string, suggested int64, find func() string) error {
 	if c.IsSet("sequence-gap") {
 		return nil
 	}
@@ -38,14 +41,14 @@ func askSequenceGap(c *cli.Context, source string, find func() string) error {
 	}
 	return &question{
 		fmt.Sprintf("%s may have had sequential nodes, such as under %s, so the numbers of lost writes could be issued again. "+
-			"Add --sequence-gap 1000000 to skip them, or --sequence-gap 0 if your programs store versions or need small numbers", source, nodepath.Printable(parent)),
-		map[string]string{"sequence-gap": "1000000"},
+			"Add --sequence-gap %d to skip them, or --sequence-gap 0 if your programs store versions or need small numbers", source, nodepath.Printable(parent), suggested),
+		map[string]string{"sequence-gap": fmt.Sprint(suggested)},
 	}
 }
 
 // requireSequenceGap is like askSequenceGap, for a command that asks nothing else.
 func requireSequenceGap(c *cli.Context, source string, find func() string) error {
-	if err := askSequenceGap(c, source, find); err != nil {
+	if err := askSequenceGap(c, source, usualGap, find); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	return nil
