@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/support/binaries"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 )
@@ -69,11 +70,14 @@ type drill struct {
 	maySplit bool   // it may have left both writable
 	advice   string // the message that is being followed
 
+	fences      map[client.Zxid]bool
+	everRevoked contents
+
 	transcript strings.Builder
 }
 
 func newDrill(t *testing.T, seed uint64) *drill {
-	d := &drill{t: t, random: rand.New(rand.NewPCG(seed, 0)), dir: t.TempDir()}
+	d := &drill{t: t, random: rand.New(rand.NewPCG(seed, 0)), dir: t.TempDir(), fences: map[client.Zxid]bool{}, everRevoked: contents{}}
 	d.writeFile("super-user", "root:"+password)
 	d.writeFile("password", password)
 	d.succeed(d.coxswain("tls", "init", ".", "--server", "1=127.0.0.1"))
@@ -87,6 +91,8 @@ func newDrill(t *testing.T, seed uint64) *drill {
 	d.succeed(a.cox("create", root))
 	a.observe()
 	a.addUser()
+	a.draw()
+	a.delayJob()
 	b.catchUp()
 	a.backUp()
 	b.backUp()
@@ -116,6 +122,12 @@ func (d *drill) step() {
 			offer(1, up, change)
 			offer(4, up && s.writable(), change)
 		}
+		offer(2, up && s.writable(), s.draw)
+		offer(2, up && s.writable(), s.delayJob)
+		offer(3, up && s.other.up() && !s.writable() && s.other.writable(), s.failOverUnwatched)
+		offer(2, up && s.writable(), s.restoreTwice)
+		offer(3, up && !several && s.servers[0].oldCopy == "", s.copyDisk)
+		offer(6, up && !several && s.servers[0].oldCopy != "", s.revertDisk)
 		for _, command := range mirrorCommands {
 			offer(1, up, func() { s.try(command) })
 		}
@@ -163,7 +175,9 @@ func (d *drill) repairPair() {
 		d.fail("D3: %s is read-only after a switch-over to it", kept.other.name)
 	}
 	kept.other.write()
+	kept.other.draw()
 	kept.catchUp()
+	d.await(kept.other.live()[0].process, "the jobs are due (D6)", func() bool { return kept.other.checkJobs() == 0 })
 }
 
 func pick[T any](d *drill, from []T) T { return from[d.random.IntN(len(from))] }

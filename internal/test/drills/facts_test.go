@@ -49,6 +49,10 @@ func (s *site) observe() {
 		}
 		return err
 	})
+	if !s.writable() {
+		s.forgetHistory() // a mirror may replace its data
+		s.unconfirmed, s.other.unconfirmed = false, false
+	}
 	// A superseded source serves only stale reads. The read above has brought v up to date.
 	s.withClient(v, client.Stale, func(ctx context.Context, c *client.Client) error {
 		nodes, _, err := c.Children(ctx, root)
@@ -70,11 +74,12 @@ func (s *site) observe() {
 	})
 }
 
-// check observes the sites that are up, and checks D1 and D2.
+// check observes the sites that are up, and checks D1, D2, D6 and D7.
 func (d *drill) check() {
 	for _, s := range d.sites {
 		if s.up() {
 			s.observe()
+			s.checkJobs()
 		}
 	}
 	a, b := d.sites[0], d.sites[1]
@@ -84,6 +89,11 @@ func (d *drill) check() {
 			d.fail("D2: both clusters are writable")
 		}
 		d.maySplit = split
+		for _, s := range d.sites {
+			if split && s.unconfirmed {
+				s.checkSplitIsReported()
+			}
+		}
 	}
 	for _, f := range d.facts {
 		if !a.holds(f) && !b.holds(f) {
@@ -114,6 +124,7 @@ func (s *site) acceptFailover() {
 func (s *site) acceptRollback(kept []*fact) {
 	s.acceptFailover()
 	s.maySplit = true
+	s.unconfirmed, s.other.unconfirmed = false, false
 	for _, f := range kept {
 		if !s.holds(f) {
 			s.fail("D1: the restored cluster lacks %v", f)
@@ -173,5 +184,8 @@ func (s *site) revokeItem(item string) {
 		args = []string{"user", "token", name, "--revoke", "default"}
 	}
 	s.forget(func(f *fact) bool { return !f.revoked && (f.item == item || f.item == "token "+name) })
-	s.change(&fact{item: item, revoked: true}, args...)
+	s.noteRevoked(item)
+	if s.change(&fact{item: item, revoked: true}, args...) && s.writable() {
+		s.revokedHere[item] = true
+	}
 }

@@ -27,6 +27,12 @@ func (s *site) operate(command string, informed bool) result {
 	r := s.cox(args...)
 	asks := slices.Contains(words, "--from")
 	forced := slices.Contains(words, "--force")
+	if action != "status" {
+		s.other.unconfirmed = false // s may have been read-only in between
+	}
+	if !s.writable() && strings.Contains(r.output, "is promoted, but the source may still accept writes") {
+		s.unconfirmed = !s.record.Outgoing() && s.other.writable()
+	}
 	switch {
 	case action == "promote" && asks == slices.Contains(words, "--rehearsal"): // rejected
 	case action == "promote" && forced && informed && !s.record.Outgoing():
@@ -80,12 +86,7 @@ func (s *site) catchUp() {
 // repeatRevocations revokes in s what is pending in its standby, as cox status advises.
 func (s *site) repeatRevocations() {
 	for _, pending := range s.other.record.Revoked {
-		words := strings.Fields(pending) // "user NAME", or "user NAME token default"
-		item := "user " + words[1]
-		if len(words) > 2 {
-			item = "token " + words[1]
-		}
-		if s.seen[item] {
+		if item := itemOf(pending); s.seen[item] {
 			s.revokeItem(item)
 			s.check()
 		}

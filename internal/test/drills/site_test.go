@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -30,6 +29,12 @@ type site struct {
 	// These are from the latest time that it was up.
 	record wire.MirrorState
 	seen   contents
+
+	lastFence   client.Zxid
+	ids         contents // those that it must not issue again
+	revokedHere contents // the items that a restore must not revive
+	epoch       int      // see forgetHistory
+	unconfirmed bool     // it has failed over, and the other site has been writable ever since
 }
 
 type machine struct{ client, raft string }
@@ -40,6 +45,7 @@ type server struct {
 	config, dir string
 	firstStart  string // the line with members or join, which is never updated
 	empty       bool   // its disk was lost
+	oldCopy     string // a directory with a snapshot of its disk
 	process     *process
 	clients     map[client.Level]*client.Client
 }
@@ -47,6 +53,7 @@ type server struct {
 type backup struct {
 	file  string
 	facts []*fact // it holds at least these
+	epoch int
 }
 
 // idleMachines recycles ports. [ports.Free] would in time return those of a drill's stopped server.
@@ -64,6 +71,7 @@ func (d *drill) newMachine() (m machine) {
 
 func (d *drill) newSite(name string) *site {
 	s := &site{drill: d, name: name}
+	s.forgetHistory()
 	var addrs, members []string
 	for i := range machinesPerSite {
 		m := d.newMachine()
@@ -232,6 +240,7 @@ func (s *site) repair() {
 func (s *site) addServer() {
 	s.awaitServers()
 	through := pick(s.drill, s.live())
+	through.oldCopy = "" // it would predate the new member
 	v := s.newServer("join: true")
 	s.awaitRaftPort(v)
 	s.succeed(s.coxswain("members", "add", v.member(), "--config", through.config))
@@ -260,7 +269,7 @@ func (s *site) recover() {
 	survivor := pick(s.drill, s.intact())
 	s.kill(survivor)
 	needed := !s.isMajority(len(s.live()) + 1)
-	r := s.coxswain("members", "recover", "--yes", pick(s.drill, []string{"--config=" + survivor.config, "--data-dir=" + survivor.dir}))
+	r := s.coxswain("members", "recover", "--yes", "--sequence-gap=1000000", pick(s.drill, []string{"--config=" + survivor.config, "--data-dir=" + survivor.dir}))
 	switch {
 	case !needed && r.ok:
 		s.fail("D1: %s was recovered beside a majority", survivor.dir)
@@ -276,11 +285,12 @@ func (s *site) recover() {
 		}
 	}
 	s.awaitServers()
+	s.forgetHistory()
 	s.acceptRollback(nil)
 }
 
 func (s *site) backUp() {
-	b := backup{file: s.newName("backup")}
+	b := backup{file: s.newName("backup"), epoch: s.epoch}
 	for _, f := range s.facts {
 		if s.writable() && s.holds(f) { // a mirror may be changing a standby
 			b.facts = append(b.facts, f)
@@ -288,40 +298,4 @@ func (s *site) backUp() {
 	}
 	s.succeed(s.coxswain("backup", b.file, "--config", pick(s.drill, s.live()).config))
 	s.backups = append(s.backups, b)
-}
-
-// restoreAdvice matches a flag and a value that a refused restore suggests for every server.
-var restoreAdvice = regexp.MustCompile(`(--members|--zxid-above)(?:, such as)? (\d[\d=.:,]*\d)`)
-
-// restore follows docs/backup.md, but relies on the command to notice an outdated member list as long
-// as any server has data. The operator accepts losing the revocations that the backup lacks.
-func (s *site) restore() {
-	s.kill(s.servers...)
-	b := pick(s.drill, s.backups)
-	order := s.intact()
-	var flags, members []string
-	for _, v := range s.servers {
-		members = append(members, v.member())
-		if v.empty {
-			order = append(order, v)
-		}
-	}
-	if order[0].empty {
-		flags = []string{"--members=" + strings.Join(members, ",")}
-	}
-	for rest := order; len(rest) > 0; {
-		r := s.coxswain(append([]string{"restore", b.file, "--replace", "--revive=all", "--config", rest[0].config}, flags...)...)
-		if m := restoreAdvice.FindStringSubmatch(r.output); !r.ok && m != nil && !slices.Contains(flags, m[1]+"="+m[2]) {
-			flags = append(flags, m[1]+"="+m[2])
-			rest = order
-			continue
-		}
-		if !r.ok {
-			s.fail("D3: %s cannot be restored", rest[0].dir)
-		}
-		rest[0].empty = false
-		rest = rest[1:]
-	}
-	s.awaitServers()
-	s.acceptRollback(b.facts)
 }
