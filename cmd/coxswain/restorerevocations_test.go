@@ -207,6 +207,26 @@ func TestSecondRestoreAsksOnceAndOnlyAboutRevokedRights(t *testing.T) {
 	expectProgram(t, 1, "revoked later: namespace pay dns, user bob; without --replace", "restore", tuesday, "--replace", "--data-dir", elsewhere)
 }
 
+func TestRestoreOverOldCopyCallsNothingRevoked(t *testing.T) {
+	t.Parallel()
+	s, ctx := startRestoreSite(t), t.Context()
+	s.must(admin.UsersOf(s.root).Put(ctx, "bob"))
+	s.cluster.Stop(0)
+	dir := filepath.Join(t.TempDir(), "data")
+	s.must(copyServerFiles(s.dir, dir))
+	s.cluster.Run(0)
+	s.cluster.WaitReady(0)
+	s.must(admin.UsersOf(s.root).Put(ctx, "carol"))
+	file := s.backUp()
+	s.must(s.root.Close(ctx))
+	s.cluster.Stop(0)
+	s.must(os.RemoveAll(s.dir), os.Rename(dir, s.dir))
+	s.cluster.Run(0)
+	s.cluster.WaitReady(0)
+	s.cluster.Stop(0)
+	expectProgram(t, 1, "--replace --revive all", "restore", file, "--replace", "--data-dir", s.dir)
+}
+
 func copyServerFiles(from, to string) error {
 	_ = os.Remove(filepath.Join(from, "admin.sock")) // CopyFS fails if a socket is left
 	return os.CopyFS(to, os.DirFS(from))

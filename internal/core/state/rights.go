@@ -7,6 +7,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/revocation"
+	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -20,6 +21,7 @@ const anonymousRight = "anonymous access"
 // that it replaces after that data has been unloaded.
 type Rights struct {
 	lineage []ancestor // the state's known ancestors, followed by the state itself
+	skips   watch.Skips
 	mode    access.Mode
 	mirrors []string               // the roots of the subtrees that a mirror can close
 	records map[string]rightRecord // by path, including the records' parents
@@ -34,7 +36,7 @@ type rightRecord struct {
 
 // Rights returns the current users and roles.
 func (s *State) Rights() *Rights {
-	r := &Rights{mode: s.Access().Mode(), records: map[string]rightRecord{}, namespaceRoles: map[string]bool{}}
+	r := &Rights{skips: s.Skips(), mode: s.Access().Mode(), records: map[string]rightRecord{}, namespaceRoles: map[string]bool{}}
 	r.lineage = append(slices.Clone(s.marks.ancestors), ancestor{s.cluster, s.zxid})
 	for i := range s.mirrors {
 		r.mirrors = append(r.mirrors, s.mirrors[i].Path)
@@ -68,7 +70,7 @@ func (s *State) recordsIn(parents ...string) (records []*znode.Node) {
 // Follows reports whether r's history is known to include the state that the cluster with the given
 // ID had at zxid. Every right of that state that r lacks has then been revoked.
 func (r *Rights) Follows(cluster string, zxid znode.Zxid) bool {
-	return slices.ContainsFunc(r.lineage, func(a ancestor) bool { return a.cluster.String() == cluster && a.zxid >= zxid })
+	return !r.skips.Contains(zxid) && slices.ContainsFunc(r.lineage, func(a ancestor) bool { return a.cluster.String() == cluster && a.zxid >= zxid })
 }
 
 // fork returns the last zxid that the histories of r and other share, or 0 if that is unknown.
@@ -80,7 +82,17 @@ func (r *Rights) fork(other *Rights) (last znode.Zxid) {
 			}
 		}
 	}
-	return last
+	// A server that has started on an old copy of its data has skipped the other history's zxids.
+	for {
+		skip, found := r.skips.Find(last)
+		if !found {
+			skip, found = other.skips.Find(last)
+		}
+		if !found {
+			return last
+		}
+		last = skip.From
+	}
 }
 
 // MissingFrom returns the sorted names of r's rights that were revoked in other's history, apart from
