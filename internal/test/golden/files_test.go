@@ -30,7 +30,7 @@ func openFiles(t *testing.T, r release) {
 	})
 	atEachLevel(t, "backup", func(t *testing.T, reachLevel func(*site)) {
 		s := newSite(t, r)
-		s.run("coxswain restore $TESTDATA/cluster.backup --sequence-gap 0")
+		s.run("coxswain restore $TESTDATA/cluster.backup --sequence-gap 0 --revive all")
 		s.start()
 		reachLevel(s)
 		s.checkState()
@@ -78,7 +78,7 @@ func recordFiles(t *testing.T, r release) {
 	first.run("coxswain backup first.backup")
 
 	s := newSite(t, r)
-	s.run("coxswain restore " + filepath.Join(first.dir, "first.backup") + " --sequence-gap 0")
+	s.run("coxswain restore " + filepath.Join(first.dir, "first.backup") + " --sequence-gap 0 --revive all")
 	s.start()
 	if r.level >= standbyLevel {
 		s.request("POST", "/v3/kv/put", `{"key":"L2FwcC9r","value":"b25l"}`) // /app/k, one
@@ -107,7 +107,7 @@ func recordFiles(t *testing.T, r release) {
 	s.zip("datadir.zip", "1")
 
 	restored := newSite(t, r)
-	restored.run("coxswain restore $TESTDATA/cluster.backup --sequence-gap 0")
+	restored.run("coxswain restore $TESTDATA/cluster.backup --sequence-gap 0 --revive all")
 	restored.start()
 	restored.replay("state.txt")
 }

@@ -48,7 +48,7 @@ func openRules(t *testing.T, r release) {
 	})
 	atEachLevel(t, "backup", func(t *testing.T, reachLevel func(*site)) {
 		s := newSite(t, r)
-		s.run("coxswain restore $TESTDATA/rules.backup --sequence-gap 0")
+		s.run("coxswain restore $TESTDATA/rules.backup --sequence-gap 0 --revive all")
 		s.start()
 		reachLevel(s)
 		s.checkRules()

@@ -40,7 +40,7 @@ var recoveryBugs = []Bug{
 		Breaks: "a restored cluster starts: the restore trusts the settings of the first start",
 		Edits: []overlay.Replacement{
 			edit("cmd/coxswain/restoremembers.go", `if o.configFile == "" ||`, "if true ||"),
-			edit("cmd/coxswain/restore.go", "if o.Join && len(o.Members) == 0 {", "if false {"),
+			edit("cmd/coxswain/restore.go", "if o.Join && len(o.Members) == 0 && old.membersQuestion == nil {", "if false {"),
 		},
 		Suite: drilled(`D3: gave up waiting until .* is ready`),
 	},
