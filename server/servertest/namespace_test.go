@@ -170,8 +170,8 @@ func TestNamespaceRejectsHoldersOfDeletedRole(t *testing.T) {
 		_, root, _ := withNamespaces(t, 1)
 		ctx, users := t.Context(), admin.UsersOf(root)
 		for _, role := range []string{"search", "search.read"} {
-			created(t, root, access.RoleRoot+"/"+role, "r /x")
-			wantError(t, cmp.Or(users.Put(ctx, "viewer", role), admin.RolesOf(root).Delete(ctx, role)), nil)
+			// Before level 17, deleting a role left its name in the user's record.
+			wantError(t, cmp.Or(users.Put(ctx, "viewer"), errorOf(root.Set(ctx, access.UserRoot+"/viewer", []byte("role "+role+"\n")))), nil)
 			wantError(t, admin.NamespacesOf(root).Create(ctx, namespaceSpec("search")), client.ErrNodeExists, "user viewer", "role "+role+" ")
 		}
 		wantError(t, cmp.Or(users.Put(ctx, "viewer"), admin.NamespacesOf(root).Create(ctx, namespaceSpec("search"))), nil)
