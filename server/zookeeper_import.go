@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/wire"
@@ -13,7 +14,7 @@ import (
 // checkImported reports whether a ZooKeeper handshake may proceed, by the table in
 // replica_import.go. If not, it closes c.
 func (c *zookeeperConn) checkImported() bool {
-	if !c.replica.mayAwaitImport() {
+	if !c.suspectsUnimported() {
 		return true
 	}
 	// The local state may only look empty, for example while the log is replayed.
@@ -29,10 +30,24 @@ func (c *zookeeperConn) checkImported() bool {
 	return false
 }
 
+// suspectsUnimported reports whether it is worth asking the peers about ZooKeeper's data. A server
+// that does not replace ZooKeeper goes by its periodic probes, so that a new cluster pays nothing.
+func (b *backend) suspectsUnimported() bool {
+	if may := b.replica.mayAwaitImport(); !may || b.config.ZooKeeper.AwaitImport {
+		return may
+	}
+	for _, peer := range b.raft.Probed(time.Time{}) {
+		if peer.Report != nil && peer.Report.Unimported {
+			return true
+		}
+	}
+	return false
+}
+
 // vetoEarlyCreate returns why req must wait for the import of ZooKeeper's data, or "". A cluster that
 // has had a node stops waiting, and would serve ZooKeeper's clients an empty tree.
 func (b *backend) vetoEarlyCreate(req *wire.Request) (detail string) {
-	if !b.replica.mayAwaitImport() {
+	if !b.suspectsUnimported() {
 		return ""
 	}
 	creates := func(op znode.Op) bool {

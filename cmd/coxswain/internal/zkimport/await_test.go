@@ -1,10 +1,12 @@
 package zkimport
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/internal/test/support/juteclient"
@@ -100,6 +102,20 @@ func TestAbortedImportKeepsWaiting(t *testing.T) {
 	expectServing(t, cluster, "after deleting the nodes of an unfinished import", false)
 	write(t, copyOf("/b"), cl)
 	expectServing(t, cluster, "after another import", true)
+}
+
+func TestServerWithoutZooKeeperSettingsAwaitsImport(t *testing.T) {
+	cluster := servertest.Start(t, 2, func(c *server.Config) {
+		if c.ID == 1 {
+			c.ZooKeeperAddr, c.ZooKeeper.AwaitImport, c.ZooKeeper.ImportCommand = "127.0.0.1:0", true, "coxswain import"
+		}
+	})
+	cl := cluster.Client(t, func(c *client.Config) { c.Servers = cluster.Addrs()[1:] })
+	testkit.Eventually(t, "the second server to reject a create", func() bool {
+		// The check fails the transaction, so that it cannot end the wait before the first probe.
+		_, err := cl.Multi(t.Context(), client.CreateOp("/smoke", nil), client.CheckOp("/absent"))
+		return errors.Is(err, client.ErrBadArguments)
+	})
 }
 
 func TestEmptyImportEndsWait(t *testing.T) {
