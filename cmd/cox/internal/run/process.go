@@ -52,6 +52,7 @@ func (p *Program) start(variables []string) (*process, error) {
 	go func() {
 		err := cmd.Wait()
 		if errors.Is(err, exec.ErrWaitDelay) { // it has succeeded, but a child still has its pipe open
+			p.Out.Note("%s has exited, but one of its children keeps its input or output open; later output is lost", p.Args[0])
 			err = nil
 		}
 		r.done <- err
