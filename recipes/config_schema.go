@@ -6,8 +6,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
@@ -93,6 +95,9 @@ func (cf *Config[T]) createSchemaOp(ctx context.Context, r *revision, schema []b
 		return client.CreateOp(schemaPath(cf.path), schema), nil
 	}
 	list, _, err := cf.c.ACL(ctx, cf.path)
+	if slices.ContainsFunc(list, func(e access.Entry) bool { return e.ID.Scheme == access.Digest }) && slices.Equal(list, list.WithoutHashes()) {
+		err = fmt.Errorf("%w: copying the config's digest ACL to its schema needs the admin permission", client.ErrNoAuth)
+	}
 	return client.CreateOp(schemaPath(cf.path), schema, client.WithACL(list)), err
 }
 

@@ -124,9 +124,8 @@ func TestConfigReadersAgreeAfterADirectWrite(t *testing.T) {
 		path, data string
 		want       int
 	}{
-		"an empty value":    {"/c", "", 9},
-		"a whole float":     {"/c", `{"rate":7.0}`, 7},
-		"a stricter schema": {"/c/.schema", `{"properties":{"rate":{"maximum":5}}}`, 1},
+		"an empty value": {"/c", "", 9},
+		"a whole float":  {"/c", `{"rate":7.0}`, 7},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cf, writer := configs(t)
@@ -146,6 +145,21 @@ func TestConfigReadersAgreeAfterADirectWrite(t *testing.T) {
 				done(t, "the running watch", changed)
 			}
 		})
+	}
+}
+
+func TestConfigWatchFollowsADirectWriteOfTheSchema(t *testing.T) {
+	cf, c := configs(t)
+	setRate(t, cf, 9, recipes.WithSchema([]byte(rateUpTo10)))
+	w, err := cf.Watch(within(t))
+	must(t, err)
+	defer w.Close()
+	must(t, errorOf(c.Set(within(t), "/c/.schema", []byte(`{"properties":{"rate":{"maximum":5}}}`))))
+	for _, changed := w.Value(); !errors.Is(w.Err(), recipes.ErrInvalid); _, changed = w.Value() {
+		done(t, "the error", changed)
+	}
+	if v, _ := w.Value(); v.Value.Rate != 9 {
+		t.Errorf("the watch has changed to %+v", v)
 	}
 }
 

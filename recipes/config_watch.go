@@ -21,7 +21,6 @@ type ConfigWatch[T any] struct {
 
 	seen   client.Zxid             // zxid of the latest read; owned by the run goroutine
 	schema *client.PersistentWatch // nil while there is no schema; owned like seen
-	judged client.Zxid             // mzxid of the schema that the published value was checked against; likewise
 	latest latest[configStatus[T]]
 	done   chan struct{} // closed when the watch stops
 }
@@ -48,7 +47,7 @@ func (cf *Config[T]) Watch(ctx context.Context) (*ConfigWatch[T], error) {
 		return nil, failed("watch", cf.path, err)
 	}
 	w.ctx, w.cancel = context.WithCancel(detach(ctx))
-	w.follow.Go(func() { w.run(nodeWatch{c: cf.c, path: cf.path, events: events, child: &w.schema}) })
+	w.follow.Go(func() { w.run(nodeWatch{c: cf.c, path: cf.path, events: events, also: w.schemaEvents}) })
 	return w, nil
 }
 
@@ -126,9 +125,15 @@ func (w *ConfigWatch[T]) look(ctx context.Context, fresh client.ReadOption) erro
 	case wrong != nil:
 		return wrong
 	}
-	w.judged = r.schemaZxid
 	w.show(v, failed("watch", cf.path, wrong))
 	return nil
+}
+
+func (w *ConfigWatch[T]) schemaEvents() <-chan client.Event {
+	if w.schema == nil {
+		return nil
+	}
+	return w.schema.C()
 }
 
 func (w *ConfigWatch[T]) closeSchema() {
@@ -143,9 +148,6 @@ func (w *ConfigWatch[T]) closeSchema() {
 // version that was overwritten at once.
 func (w *ConfigWatch[T]) lastGood(ctx context.Context, r *revision) (Versioned[T], error) {
 	cf, published := w.config, w.latest.now().value.Zxid
-	if r.schema != nil && r.schemaZxid != w.judged {
-		published = 0 // the new schema may reject it
-	}
 	for _, number := range slices.Backward(r.kept) {
 		e, err := readVersion(ctx, cf.c, cf.path, number)
 		if errors.Is(err, ErrNoVersion) || err == nil && e.stat.Mzxid > r.zxid {

@@ -13,7 +13,7 @@ type nodeWatch struct {
 	c      *client.Client
 	path   string
 	events *client.PersistentWatch
-	child  **client.PersistentWatch // optional; a further watch, which the read function maintains
+	also   func() <-chan client.Event // optional; returns further events that call for a read
 }
 
 // readAfterEvents calls read with the latest event of each burst. The server applies a change
@@ -28,13 +28,13 @@ func (w nodeWatch) readAfterEvents(ctx context.Context, read func(newest client.
 	defer func() { w.events.Close() }()
 	for {
 		var event client.Event
-		var childEvents <-chan client.Event
-		if w.child != nil && *w.child != nil {
-			childEvents = (*w.child).C()
+		var others <-chan client.Event
+		if w.also != nil {
+			others = w.also()
 		}
 		select {
 		case event = <-w.events.C():
-		case event = <-childEvents:
+		case event = <-others:
 		case <-ctx.Done():
 		}
 		var failures retrylog.Streak
