@@ -110,7 +110,6 @@ var jsonTables = map[string][]jsonTable{
 		{"queue move", queuecmd.MovedRecord{}, perJob},
 		{"queue items, queue failed", queuecmd.ListedItemRecord{}, perJob},
 		{"queue job", queuecmd.JobRecord{}, ""},
-		{"Job data", render.DataJSON{}, ""},
 		{"Failed attempt", queuecmd.FailureRecord{}, ""},
 		{"queue schedule, queue schedules", queuecmd.SchedulesRecord{}, ""},
 		{"Schedule", queuecmd.ScheduleRecord{}, ""},
