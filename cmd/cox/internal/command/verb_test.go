@@ -110,11 +110,12 @@ func TestTableOfVerbs(t *testing.T) {
 				options[name] = true
 			}
 		}
-		// Options may precede the subcommand's name, so siblings must agree on how to skip them.
+		// Options may precede the subcommand's name, so siblings must agree on how to skip them. A flag
+		// may share its name with a sibling's setting, because the word after it then decides.
 		for _, sibling := range v.Family {
 			for _, a := range sibling.Options {
 				for _, b := range v.Options {
-					if a.Long == b.Long && (a.Short != b.Short || a.Value != b.Value) || a.Long != b.Long && a.Short != "" && a.Short == b.Short {
+					if a.Long == b.Long && (a.Short != b.Short || a.Value != b.Value && a.Value != "" && b.Value != "") || a.Long != b.Long && a.Short != "" && a.Short == b.Short {
 						t.Errorf("--%s of %s conflicts with --%s of %s", a.Long, sibling.Name, b.Long, v.Name)
 					}
 				}

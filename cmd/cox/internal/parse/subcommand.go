@@ -7,15 +7,17 @@ import (
 )
 
 // Union returns the syntax of the words that precede a subcommand's name: s with the options of all
-// its subcommands.
+// its subcommands. An option takes a value if it does in any of them.
 func (s *Syntax) Union() *Syntax {
 	union := *s
 	union.Options = slices.Clone(s.Options)
 	for _, sub := range s.Family {
 		union.Program = union.Program || sub.Program
 		for _, o := range sub.Options {
-			if !slices.ContainsFunc(union.Options, func(u Option) bool { return u.Long == o.Long }) {
+			if i := slices.IndexFunc(union.Options, func(u Option) bool { return u.Long == o.Long }); i < 0 {
 				union.Options = append(union.Options, o)
+			} else if union.Options[i].Value == "" {
+				union.Options[i] = o
 			}
 		}
 	}
@@ -43,11 +45,18 @@ func (s *Syntax) FindSubcommand(words []Word) (int, error) {
 		if err != nil {
 			return -1, err
 		}
-		if options[len(options)-1].Value != "" && !hasValue {
+		if o := options[len(options)-1]; o.Value != "" && !hasValue && (i+1 == len(words) || !s.hasFlag(words[i+1].Text, o.Long)) {
 			i++
 		}
 	}
 	return -1, nil
+}
+
+// hasFlag reports whether name is a subcommand of s in which the option long takes no value.
+func (s *Syntax) hasFlag(name, long string) bool {
+	return slices.ContainsFunc(s.Family, func(sub *Syntax) bool {
+		return strings.HasSuffix(sub.Name, " "+name) && slices.ContainsFunc(sub.Options, func(o Option) bool { return o.Long == long && o.Value == "" })
+	})
 }
 
 // owners names the subcommands in s.Family that have the option "--long" or "-s", as in "config set
