@@ -201,7 +201,7 @@ var jsonTables = map[string][]jsonTable{
 		{"Stat", nodejson.Stat{}, ""},
 		{"Event", watchset.EventFields{}, `Each watch event is a line of its own, such as ´{"event":{"type":"Created","path":"/app","zxid":"0x4"}}´. ` +
 			"A watch that ends without an event prints the type ´Ended´. The object under ´event´ has these fields:"},
-		{"Earlier data", nodejson.Data{}, ""},
+		{"Encoded data", nodejson.Data{}, ""},
 		{"Error", render.Failure{}, "With ´--json´, ´cox´ writes only objects to stderr. A warning or other remark has one field, ´note´. " +
 			"A failure has the field ´error´, and in a script also ´line´, the number of the line that failed. The object under ´error´ has these fields:"},
 	},
