@@ -209,7 +209,7 @@ var blockingCalls = []subject{
 	{"Queue/filled", func(s *scene) any { return filledQueue(s) }, calls{
 		"Put": {someData}, "PutAfter": {time.Hour, someData}, "Len": {}, "Items": {}, "Consumers": {}, "TryTake": {},
 		"Cancel": {firstItem}, "Abort": {firstItem}, "Job": {firstItem}, "Await": {firstItem},
-		"Move":   {firstItem, "/other"}, "Consume": {finishJob, recipes.WorkerOptions{StopTimeout: idleAt}},
+		"Move": {firstItem, "/other"}, "Consume": {finishJob, recipes.WorkerOptions{StopTimeout: idleAt}},
 		"Pause": {}, "Paused": {}, "Resume": {}, "ExchangeFor": {recipes.Exchange{Take: 2}, rivalCommit},
 	}},
 	{"Queue/failed", func(s *scene) any {

@@ -13,7 +13,6 @@ import (
 	"github.com/coxswain-io/coxswain/server/internal/proposer"
 	"github.com/coxswain-io/coxswain/session"
 	"github.com/coxswain-io/coxswain/wire"
-	"github.com/coxswain-io/coxswain/znode"
 )
 
 // conn is a client connection, which carries at most one session. The reader goroutine decodes
@@ -46,8 +45,7 @@ type conn struct {
 
 	// Owned by the reader.
 	frames        *wire.FrameReader
-	lastZxid      znode.Zxid // the latest zxid that the client had seen when it connected
-	reservedFrame io.Reader  // reads a frame whose memory is reserved; see [conn.reserveFrame]
+	reservedFrame io.Reader // reads a frame whose memory is reserved; see [conn.reserveFrame]
 	request       *wire.Request
 	arrived       time.Duration // when request arrived, from [measure.Now]
 	trace         *wire.Trace   // the request's trace; may be nil

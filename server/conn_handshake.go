@@ -52,7 +52,6 @@ func (c *conn) handshake() bool {
 		c.disconnect(wire.CodeVersionMismatch, fmt.Sprintf("protocol mismatch: the server uses version %d and the client version %d", wire.ProtocolVersion, c.hello.Version))
 		return false
 	}
-	c.lastZxid = max(c.lastZxid, c.hello.LastZxid) // the ZooKeeper protocol has set it already
 	if c.hello.LastZxid > c.replica.zxid() && !c.catchUp() {
 		return false
 	}
@@ -65,7 +64,7 @@ func (c *conn) handshake() bool {
 	if !c.checkSessionAllowed() || !c.identify(forSession) || !c.checkUserLimits(c.principal.Who().User, c.hello.SessionID == 0, c.priority()) {
 		return false
 	}
-	if c.hello.SessionID == 0 && !c.checkSessionMemory() || !c.checkNothingLost() {
+	if c.hello.SessionID == 0 && !c.checkSessionMemory() {
 		return false
 	}
 	if c.hello.SessionID != 0 && c.hello.Attempt == 0 {

@@ -113,9 +113,6 @@ func (w connWatches) RemoveID(id wire.WatchID) (found bool) {
 func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(watch.Notification)) error {
 	w.c.restoresByReading = false
 	resuming := w.resuming()
-	if w.c.replica.locked().Skips().Contains(since) {
-		list.History = nil // it does not hold what the client has seen
-	}
 	return w.restore(func(a watch.Adder[*conn]) error {
 		return a.CatchUp(w.c, since, list, w.lookupSince(since), func(_ *conn, n watch.Notification) {
 			if resuming {
@@ -136,13 +133,12 @@ func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(wat
 // history, such as a restore.
 func (w connWatches) lookupSince(since znode.Zxid) watch.Lookup {
 	st := w.c.replica.locked()
-	skip, lost := st.Skips().Find(since)
-	if w.c.hello.SessionID != 0 && !lost {
+	if w.c.hello.SessionID != 0 {
 		return st.stat
 	}
 	return func(path string) (znode.Stat, bool) {
 		stat, exists := st.stat(path)
-		if floor := max(st.ResumeFloor(path), st.history.Start(path), skip.To); since < floor {
+		if floor := max(st.ResumeFloor(path), st.history.Start(path)); since < floor {
 			stat.Mzxid, stat.Pzxid = max(stat.Mzxid, floor), max(stat.Pzxid, floor)
 		}
 		return stat, exists
@@ -154,14 +150,13 @@ func (w connWatches) Begin(specs []wire.WatchSpec) error {
 	quiet := native.NewQuiet(st.State, st.history)
 	specs = slices.Clone(specs)
 	for i, s := range specs {
-		if !s.FromNow && s.Since >= st.ResumeFloor(s.Path) && !st.Skips().Contains(s.Since) {
+		if !s.FromNow && s.Since >= st.ResumeFloor(s.Path) {
 			specs[i].Since = quiet.Skip(s.Path, s.Mode == wire.Recursive, s.Since)
 		}
 	}
 	begin := func(a watch.Adder[*conn]) (err error) {
 		w.c.replay, err = a.Begin(w.c, specs)
 		if err == nil {
-			w.c.replay.Skips = st.Skips()
 			w.c.replay.Floor = func(path string) znode.Zxid { return w.c.replica.locked().ResumeFloor(path) }
 		}
 		return err

@@ -83,7 +83,7 @@ func (h *housekeeper) run(ctx context.Context) {
 		if h.lease.BeatDue(now, h.resources.blocksWrites()) {
 			next |= proposer.Beat
 		}
-		leader := h.raft.IsLeader() && isClosed(h.replica.raised)
+		leader := h.raft.IsLeader() && h.replica.serves()
 		var freeBytes int64 // only the leader's reaper needs it
 		if leader {
 			freeBytes = h.resources.freeBytes()

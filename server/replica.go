@@ -60,7 +60,7 @@ type replica struct {
 	migrations sync.Map // command ID to chan string: see [Server.Migrate]
 
 	registered chan struct{} // closed when the state has recorded this boot
-	raised     chan struct{} // closed at a feature level that is served, after [Server.skipZxids]
+	raised     chan struct{} // closed when the cluster has a feature level that is served
 	tookOver   chan struct{} // closed when the cluster has taken over from ZooKeeper
 
 	// Copies of the state that can be read without mu.

@@ -31,6 +31,7 @@ type zookeeperConn struct {
 	restoreFrom znode.Zxid
 
 	// Owned by the reader after the handshake.
+	lastZxid    znode.Zxid      // from the connect request
 	proven      access.Identity // the verified identity, including logins not yet applied
 	exchange    *sasl.Exchange  // nil unless a SASL login is in progress
 	saslName    string          // the SASL identity, for the audit log

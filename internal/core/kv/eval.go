@@ -171,7 +171,7 @@ func (e *evaluation) pastOf(in interval, revision znode.Zxid) (past, *znode.Erro
 		return nil, err
 	case revision > e.Header():
 		return nil, &znode.Error{Code: CodeFutureRevision}
-	case revision < e.CompactedAt(), e.lost(revision):
+	case revision < e.CompactedAt():
 		return nil, &znode.Error{Code: CodeCompacted}
 	case e.History == nil:
 		return nil, &znode.Error{Code: znode.CodeUnimplemented, Detail: "a transaction that writes cannot read at a revision"}

@@ -120,10 +120,6 @@ func (v *View) deletedAt(in interval, revision znode.Zxid, was past, budget *int
 // watch can start at that revision.
 func (w *Watch) resumeAt(v *View, next znode.Zxid) znode.Zxid {
 	revision := max(v.CompactedAt(), v.History.KeysFloor(w.interval.dir)+1, v.Floor+1, v.Epoch)
-	if w.foreign {
-		skip, _ := v.Skips.Find(next)
-		revision = max(revision, skip.To)
-	}
 	if v.Head.Revision == 0 || w.foreign {
 		return revision
 	}

@@ -27,10 +27,9 @@ type View struct {
 	// have been issued by another cluster, so only Deletions can show that a range has not changed
 	// since then.
 	Epoch    znode.Zxid
-	Skips    watch.Skips // see [View.lost]
-	Floor    znode.Zxid  // earlier revisions count as compacted
-	ClockMS  int64       // cluster clock, padded like a node's touch time
-	Election Election    // see [LeaseDeadline]
+	Floor    znode.Zxid // earlier revisions count as compacted
+	ClockMS  int64      // cluster clock, padded like a node's touch time
+	Election Election   // see [LeaseDeadline]
 
 	ReaderLeases bool // a caller who may read keys can change a lease without keys; since level 17
 }
@@ -154,12 +153,6 @@ func (v *View) permitNode(n *znode.Node) *znode.Error {
 // CompactedAt returns the oldest revision that clients may still request.
 func (v *View) CompactedAt() znode.Zxid {
 	return max(keyspace.CompactedAt(v.Tree.Get(v.Compacted())), v.Floor)
-}
-
-// lost reports whether a restart has skipped revision. The header's revision is always valid, even
-// if it is so old that the ranges around it were merged.
-func (v *View) lost(revision znode.Zxid) bool {
-	return revision != v.Header() && v.Skips.Contains(revision)
 }
 
 // past maps the paths of the keys that have changed since some revision to their versions at that

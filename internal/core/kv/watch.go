@@ -107,8 +107,6 @@ func (x *Index) Add(v *View, s *Stream, span Span, start znode.Zxid) (*Watch, *z
 	}
 	x.buckets[prefix] = append(x.buckets[prefix], w)
 	w.resumed = w.next <= v.Revision
-	// A client starts either at a revision that it has seen, or at the next one.
-	w.foreign = v.lost(w.next) && v.lost(w.next-1)
 	if w.resumed {
 		w.last = unknownLast
 		w.fallBehind(w.next)

@@ -58,8 +58,7 @@ func (s *State) Step() []Effect {
 	kind, want := commandKind(d.Uint8()), 0
 	if kind > commandRaise && !s.has(feature.ZooKeeper) || kind > commandIdentify && !s.has(feature.Observers) ||
 		kind > commandObserve && !s.has(feature.Migration) || kind > commandMigrate && !s.has(feature.Etcd) ||
-		kind > commandEtcd && !s.has(feature.Heads) || kind > commandElected && !s.has(feature.Parts) ||
-		kind > commandCloseUpload && !s.has(feature.RestartSkips) {
+		kind > commandEtcd && !s.has(feature.Heads) || kind > commandElected && !s.has(feature.Parts) {
 		kind = 0 // at this level, treat the command as unknown, as earlier releases do
 	}
 	joined := s.join
@@ -226,11 +225,6 @@ func (s *State) Step() []Effect {
 		want = 2
 		if number := d.Uint(); d.Err() == nil {
 			s.closeUpload(number)
-		}
-	case commandRestarted:
-		want = 1
-		if d.Err() == nil {
-			s.restarted(s.header.TimeMS)
 		}
 	default:
 		want = 1

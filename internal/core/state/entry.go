@@ -33,8 +33,6 @@ const (
 	commandJoin
 	commandCloseUpload
 
-	commandRestarted // since feature.RestartSkips
-
 	commandUnknown // the first kind that this release does not know
 )
 

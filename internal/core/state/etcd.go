@@ -68,7 +68,7 @@ func (s *State) Keyspace(root string, caller *access.Caller) kv.View {
 	v := kv.View{
 		Space: keyspace.At(root), Tree: s.tree, Deletions: s.Deletions(), Caller: caller,
 		Revision: max(s.zxid, kv.FirstRevision), Epoch: s.etcd.epoch, ClockMS: int64(s.paddedClock()),
-		Skips: s.Skips(), Head: s.heads.of(root), Election: s.election.Election, ReaderLeases: s.has(feature.ReaderLeases),
+		Head: s.heads.of(root), Election: s.election.Election, ReaderLeases: s.has(feature.ReaderLeases),
 	}
 	for i := range s.mirrors {
 		if m := &s.mirrors[i]; m.Phase != wire.MirrorStandby && nodepath.Within(v.Keys, m.Path) {

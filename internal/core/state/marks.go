@@ -12,8 +12,10 @@ import (
 const (
 	// ancestorsMax is the maximum length of marks.ancestors. It is part of feature level 17.
 	ancestorsMax = 64
+	// revokedMax is the most rights that an ancestor records. A restore that removes more records none.
+	revokedMax = 100
 
-	marksFields = 4 // including the section
+	marksFields = 3 // including the section
 )
 
 // marks holds the facts about a cluster's past that its nodes do not show. It is empty below
@@ -21,18 +23,16 @@ const (
 type marks struct {
 	ancestors  []ancestor // the states from which this cluster was restored, oldest first
 	sequential string     // the latest sequential node that was neither ephemeral nor a queue item
-	restarts   restarts
 }
 
 // An ancestor identifies a past state.
 type ancestor struct {
 	cluster ClusterID
 	zxid    znode.Zxid
+	revoked []string // the rights that the restore from that state removed; immutable
 }
 
-func (m *marks) empty() bool {
-	return len(m.ancestors) == 0 && m.sequential == "" && m.restarts.timeMS == 0
-}
+func (m *marks) empty() bool { return len(m.ancestors) == 0 && m.sequential == "" }
 
 func (m marks) clone() marks {
 	m.ancestors = slices.Clone(m.ancestors)
@@ -43,18 +43,25 @@ func (m marks) clone() marks {
 func (m *marks) appendTo(b []byte) []byte {
 	b = wire.AppendArray(b, len(m.ancestors))
 	for _, a := range m.ancestors {
-		b = wire.AppendUint(wire.AppendBytes(wire.AppendArray(b, 2), a.cluster[:]), uint64(a.zxid))
+		b = wire.AppendUint(wire.AppendBytes(wire.AppendArray(b, 3), a.cluster[:]), uint64(a.zxid))
+		b = wire.AppendArray(b, len(a.revoked))
+		for _, name := range a.revoked {
+			b = wire.AppendString(b, name)
+		}
 	}
-	return m.restarts.appendTo(wire.AppendString(b, m.sequential))
+	return wire.AppendString(b, m.sequential)
 }
 
 func decodeMarks(d *wire.Decoder) (m marks) {
 	for range d.Array(0, ancestorsMax) {
-		d.Array(2, 2)
-		m.ancestors = append(m.ancestors, ancestor{decodeCluster(d), znode.Zxid(d.Uint())})
+		d.Array(3, 3)
+		a := ancestor{cluster: decodeCluster(d), zxid: znode.Zxid(d.Uint())}
+		for range d.Array(0, revokedMax) {
+			a.revoked = append(a.revoked, d.String())
+		}
+		m.ancestors = append(m.ancestors, a)
 	}
 	m.sequential = d.String()
-	m.restarts = decodeRestarts(d)
 	return m
 }
 
@@ -63,7 +70,7 @@ func decodeMarks(d *wire.Decoder) (m marks) {
 func (s *State) markAncestor() {
 	all := s.marks.ancestors
 	if s.has(feature.RestoreMarks) && (len(all) == 0 || all[len(all)-1].cluster != s.cluster) {
-		all = append(all, ancestor{s.cluster, s.zxid})
+		all = append(all, ancestor{cluster: s.cluster, zxid: s.zxid})
 		s.marks.ancestors = all[max(len(all)-ancestorsMax, 0):]
 	}
 }

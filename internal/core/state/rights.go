@@ -7,7 +7,6 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/revocation"
-	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -21,7 +20,6 @@ const anonymousRight = "anonymous access"
 // that it replaces after that data has been unloaded.
 type Rights struct {
 	lineage []ancestor // the state's known ancestors, followed by the state itself
-	skips   watch.Skips
 	mode    access.Mode
 	mirrors []string               // the roots of the subtrees that a mirror can close
 	records map[string]rightRecord // by path, including the records' parents
@@ -36,8 +34,8 @@ type rightRecord struct {
 
 // Rights returns the current users and roles.
 func (s *State) Rights() *Rights {
-	r := &Rights{skips: s.Skips(), mode: s.Access().Mode(), records: map[string]rightRecord{}, namespaceRoles: map[string]bool{}}
-	r.lineage = append(slices.Clone(s.marks.ancestors), ancestor{s.cluster, s.zxid})
+	r := &Rights{mode: s.Access().Mode(), records: map[string]rightRecord{}, namespaceRoles: map[string]bool{}}
+	r.lineage = append(slices.Clone(s.marks.ancestors), ancestor{cluster: s.cluster, zxid: s.zxid})
 	for i := range s.mirrors {
 		r.mirrors = append(r.mirrors, s.mirrors[i].Path)
 	}
@@ -70,7 +68,7 @@ func (s *State) recordsIn(parents ...string) (records []*znode.Node) {
 // Follows reports whether r's history is known to include the state that the cluster with the given
 // ID had at zxid. Every right of that state that r lacks has then been revoked.
 func (r *Rights) Follows(cluster string, zxid znode.Zxid) bool {
-	return !r.skips.Contains(zxid) && slices.ContainsFunc(r.lineage, func(a ancestor) bool { return a.cluster.String() == cluster && a.zxid >= zxid })
+	return slices.ContainsFunc(r.lineage, func(a ancestor) bool { return a.cluster.String() == cluster && a.zxid >= zxid })
 }
 
 // fork returns the last zxid that the histories of r and other share, or 0 if that is unknown.
@@ -82,17 +80,7 @@ func (r *Rights) fork(other *Rights) (last znode.Zxid) {
 			}
 		}
 	}
-	// A server that has started on an old copy of its data has skipped the other history's zxids.
-	for {
-		skip, found := r.skips.Find(last)
-		if !found {
-			skip, found = other.skips.Find(last)
-		}
-		if !found {
-			return last
-		}
-		last = skip.From
-	}
+	return last
 }
 
 // MissingFrom returns the sorted names of r's rights that were revoked in other's history, apart from
@@ -104,6 +92,12 @@ func (r *Rights) MissingFrom(other *Rights, nowMS int64) (revoked, doubtful []st
 		return nil, nil
 	}
 	fork := r.fork(other)
+	var byRestore []string // what the restore at the fork removed, in the transaction after it
+	for _, a := range other.lineage {
+		if a.zxid == fork {
+			byRestore = append(byRestore, a.revoked...)
+		}
+	}
 	for path, mine := range r.records {
 		theirs, exists := other.records[path]
 		written, changed := mine.Mzxid, theirs.Mzxid
@@ -113,6 +107,8 @@ func (r *Rights) MissingFrom(other *Rights, nowMS int64) (revoked, doubtful []st
 		switch names := r.missingAt(path, other, nowMS); {
 		case written <= fork:
 			revoked = append(revoked, names...)
+		case byRestore != nil && changed == fork+1:
+			revoked = append(revoked, slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(byRestore, name) })...)
 		case fork == 0 && changed > written, fork > 0 && exists && changed > fork:
 			doubtful = append(doubtful, names...)
 		}
@@ -159,10 +155,18 @@ func publishes(path string, namespaceRecord []byte) bool {
 	return !n.NoDNS
 }
 
-// Revoke removes the users, roles and rights for whose names revoked returns true. It asks about all
+// Revoke removes the users, roles and rights for whose names selected returns true. It asks about all
 // of them. Call it before [State.Refound].
-func (s *State) Revoke(revoked func(name string) bool) error {
+func (s *State) Revoke(selected func(name string) bool) error {
 	s.markAncestor()
+	var names []string
+	revoked := func(name string) bool {
+		if !selected(name) {
+			return false
+		}
+		names = append(names, name)
+		return true
+	}
 	var ops []znode.Op
 	for _, n := range s.recordsIn(access.RoleRoot, access.UserRoot) {
 		stripped := revocation.Strip(n.Path(), n.Data(), revoked)
@@ -188,6 +192,9 @@ func (s *State) Revoke(revoked func(name string) bool) error {
 	if mode.String() != s.Access().Mode().String() {
 		ops = append(ops, znode.Op{Kind: znode.OpCreate, Path: access.Root, Flags: znode.CreateParents | znode.CreateIfAbsent},
 			znode.Op{Kind: znode.OpSet, Path: access.Root, Data: []byte(mode.String())})
+	}
+	if all := s.marks.ancestors; len(all) > 0 && all[len(all)-1].zxid == s.zxid && len(names) <= revokedMax {
+		all[len(all)-1].revoked = names
 	}
 	for batch := range slices.Chunk(ops, znode.MaxOps) {
 		s.results, s.changes = nil, nil

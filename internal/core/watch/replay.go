@@ -19,7 +19,6 @@ type Replay[W comparable] struct {
 	// resume. A watch that resumes from an earlier zxid gets a Gap, even if the ring has its
 	// events.
 	Floor func(path string) znode.Zxid
-	Skips Skips // a watch that resumes from a skipped zxid gets a Gap too
 
 	watches []*persistentWatch[W] // ordered by Since
 	left    int                   // watches that have not been removed
@@ -153,7 +152,7 @@ func (t *Table[W]) restart(r *Replay[W], ring *Ring, now znode.Zxid) {
 		}
 		from := max(s.spec.Since, r.done)
 		s.spec.Since = from
-		if from < ring.floorAt(s.spec.Path) || r.Floor != nil && from < r.Floor(s.spec.Path) || r.Skips.Contains(from) {
+		if from < ring.floorAt(s.spec.Path) || r.Floor != nil && from < r.Floor(s.spec.Path) {
 			s.spec.Since = now
 			r.deliveries = append(r.deliveries, delivery[W]{watch: s, event: wire.EventGap, from: from})
 		}

@@ -137,7 +137,6 @@ func (r *request) followElection(path string) error {
 			return err
 		}
 	}
-	from.noteSkipped(r)
 	return subscribe(r, subscription[*journal]{
 		path: path, kind: "election",
 		open: func(reader *client.Client, holder *budget.Holder) (*journal, error) {
@@ -150,7 +149,7 @@ func (r *request) followElection(path string) error {
 			}
 			return openJournal(&from.cursor, holder, termsOf(terms, path), terms.Close), nil
 		},
-		join: func(j *journal) bool { return from.mayShare() && j.attach(&from.cursor, false) },
+		join: func(j *journal) bool { return j.attach(&from.cursor, false) },
 		serve: func(j *journal, seat *seat) error {
 			_ = send() // streamJournal will find any write error in the stream
 			return r.streamJournal(j, seat, from)

@@ -181,8 +181,7 @@ func (j *journal) take(c *cursor) (_ *entry, missed bool, grown <-chan struct{},
 // A journalReader is a stream's cursor in a journal, with the callbacks specific to its resource.
 type journalReader struct {
 	cursor
-	skipped        client.Zxid // see noteSkipped
-	skipUnreadable bool        // omit the events that are not visible, instead of reporting a gap
+	skipUnreadable bool // omit the events that are not visible, instead of reporting a gap
 	// visible returns which events of e the follower may see, or nil if it may see all. known is
 	// false if that cannot be determined, in which case e is reported to the client as missed.
 	visible func(*seat, *entry) (visible []bool, known bool, err error)
@@ -211,7 +210,7 @@ func (r *request) streamJournal(j *journal, seat *seat, from *journalReader) err
 		if !s.flush() || err != nil {
 			return err
 		}
-		if oldest := seat.oldest().(*journal); oldest != j && oldest.covers(from.zxid) && from.mayShare() {
+		if oldest := seat.oldest().(*journal); oldest != j && oldest.covers(from.zxid) {
 			return errRejoin
 		}
 		select {
@@ -273,14 +272,3 @@ func (from *journalReader) send(s *stream, seat *seat, e *entry, missed bool) er
 	from.zxid = e.zxid
 	return s.err
 }
-
-// noteSkipped records whether from starts at a zxid that a restart has skipped.
-func (from *journalReader) noteSkipped(r *request) {
-	if r.shared.Peer().Skipped(from.zxid) {
-		from.skipped = from.zxid
-	}
-}
-
-// mayShare reports whether from may join another stream's journal. At a skipped zxid it needs its
-// own, which starts with a gap.
-func (from *journalReader) mayShare() bool { return from.skipped == 0 || from.zxid != from.skipped }

@@ -74,7 +74,6 @@ func (r *request) followChanges(path string, recursive, data, skipUnreadable boo
 		r.events.add(gapEvent, to, newEvent(&gap, false))
 		return r.events.err
 	}
-	from.noteSkipped(r)
 	return subscribe(r, subscription[*journal]{
 		path: path, kind: fmt.Sprint("watch ", recursive, data, skipUnreadable), filters: true,
 		open: func(reader *client.Client, holder *budget.Holder) (*journal, error) {
@@ -97,7 +96,7 @@ func (r *request) followChanges(path string, recursive, data, skipUnreadable boo
 			}
 			return openJournal(&from.cursor, holder, transactionsOf(changes, r.scope, data), changes.Close), nil
 		},
-		join: func(j *journal) bool { return from.mayShare() && j.attach(&from.cursor, !resumed && r.events == nil) },
+		join: func(j *journal) bool { return j.attach(&from.cursor, !resumed && r.events == nil) },
 		serve: func(j *journal, seat *seat) error {
 			if r.events == nil {
 				from.idle(r.stream())

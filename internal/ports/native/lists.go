@@ -145,11 +145,6 @@ func (r *Responder) snapshot(tree *znode.Tree, req *wire.Request) (past *watch.P
 		r.notReached(req.AsOf)
 		return nil, 0, false
 	}
-	if r.view.State.Skips().Contains(req.AsOf) {
-		r.fail(wire.CodeCompacted, &znode.Error{Path: req.Path, Detail: fmt.Sprintf(
-			"the listing started at zxid %v, which this server's data does not contain; restart the listing", req.AsOf)})
-		return nil, 0, false
-	}
 	history := r.view.History
 	past, ok = history.Past(tree, req.Path, req.AsOf, r.zxid)
 	if !ok {

@@ -1,6 +1,6 @@
 // Package drills explores sequences of recovery commands. A seed drives the real cox and coxswain
 // against a mirrored pair of clusters with TLS and logins, at either cluster and in any order. Between
-// commands it writes, changes users, delays jobs, kills servers, and loses or reverts disks. It extends
+// commands it writes, changes users, delays jobs, kills servers, and loses disks. It extends
 // the switch-over model of package mirror, which interleaves the steps within one command.
 //
 // # Checks

@@ -126,8 +126,6 @@ func (d *drill) step() {
 		offer(2, up && s.writable(), s.delayJob)
 		offer(3, up && s.other.up() && !s.writable() && s.other.writable(), s.failOverUnwatched)
 		offer(2, up && s.writable(), s.restoreTwice)
-		offer(3, up && !several && s.servers[0].oldCopy == "", s.copyDisk)
-		offer(6, up && !several && s.servers[0].oldCopy != "", s.revertDisk)
 		for _, command := range mirrorCommands {
 			offer(1, up, func() { s.try(command) })
 		}

@@ -3,7 +3,6 @@ package drills
 import (
 	"context"
 	"errors"
-	"os"
 	"strings"
 	"time"
 
@@ -104,31 +103,4 @@ func (s *site) checkSplitIsReported() {
 func (s *site) forgetHistory() {
 	s.ids, s.revokedHere = contents{}, contents{}
 	s.epoch++
-}
-
-// copyDisk takes a snapshot of a single server's disk.
-func (s *site) copyDisk() {
-	v := s.servers[0]
-	s.kill(v)
-	v.oldCopy = s.newName("copy")
-	s.log("# copy %s to %s", v.dir, v.oldCopy)
-	_ = os.Remove(s.path(v.dir + "/admin.sock")) // CopyFS fails if a socket is left
-	s.must(os.CopyFS(s.path(v.oldCopy), os.DirFS(s.path(v.dir))))
-	s.awaitServers()
-}
-
-// revertDisk starts a single server on its snapshot.
-func (s *site) revertDisk() {
-	v := s.servers[0]
-	s.kill(v)
-	s.log("# revert %s to %s", v.dir, v.oldCopy)
-	s.must(os.RemoveAll(s.path(v.dir)))
-	s.must(os.Rename(s.path(v.oldCopy), s.path(v.dir)))
-	v.oldCopy = ""
-	s.awaitServers()
-	s.forgetHistory()
-	s.acceptRollback(nil)
-	if s.writable() {
-		s.draw()
-	}
 }

@@ -45,7 +45,6 @@ type server struct {
 	config, dir string
 	firstStart  string // the line with members or join, which is never updated
 	empty       bool   // its disk was lost
-	oldCopy     string // a directory with a snapshot of its disk
 	process     *process
 	clients     map[client.Level]*client.Client
 }
@@ -240,7 +239,6 @@ func (s *site) repair() {
 func (s *site) addServer() {
 	s.awaitServers()
 	through := pick(s.drill, s.live())
-	through.oldCopy = "" // it would predate the new member
 	v := s.newServer("join: true")
 	s.awaitRaftPort(v)
 	s.succeed(s.coxswain("members", "add", v.member(), "--config", through.config))

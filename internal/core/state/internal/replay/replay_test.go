@@ -40,7 +40,6 @@ var scenarios = []struct {
 	{"raises", raises, since(16)},
 	{"buckets", buckets, since(13)},
 	{"parents", parents, since(16)},
-	{"restarts", restarts, since(17)},
 	{"records", records, since(2)},
 	{"acls", acls, since(2)},
 	{"permissions", permissions, since(3)},
