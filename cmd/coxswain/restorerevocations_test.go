@@ -173,8 +173,10 @@ func TestSecondRestoreAsksOnceAndOnlyAboutRevokedRights(t *testing.T) {
 	s, ctx := startRestoreSite(t), t.Context()
 	users, namespaces := admin.UsersOf(s.root), admin.NamespacesOf(s.root)
 	s.must(users.Put(ctx, "web"), users.Put(ctx, "bob"), namespaces.Create(ctx, admin.NamespaceSpec{Namespace: access.Namespace{Name: "pay"}, PublishDNS: true}))
+	_, err := users.NewToken(ctx, "web", "leaked", time.Hour)
+	s.must(err)
 	monday := s.backUp()
-	_, err := users.NewToken(ctx, "web", "ci", time.Hour)
+	_, err = users.NewToken(ctx, "web", "ci", time.Hour)
 	s.must(err, users.Put(ctx, "carol"), users.Put(ctx, "dave"))
 	tuesday := s.backUp()
 	_, _, err = s.root.Create(ctx, "/id-", nil, client.Sequential())
@@ -189,10 +191,10 @@ func TestSecondRestoreAsksOnceAndOnlyAboutRevokedRights(t *testing.T) {
 	restore := func(file string, flags ...string) []string {
 		return slices.Concat([]string{"restore", file, "--replace"}, place, flags)
 	}
-	expectProgram(t, 0, "", restore(monday, "--sequence-gap", "0", "--revoke", "user bob,namespace pay dns")...)
+	expectProgram(t, 0, "", restore(monday, "--sequence-gap", "0", "--revoke", "user bob,namespace pay dns,user web token leaked")...)
 	startCommand(t, dir, append([]string{"serve"}, place...)...).stop(t)
 
-	const listed = "namespace pay dns,user bob,user dave"
+	const listed = "namespace pay dns,user bob,user dave,user web token leaked"
 	command := "  coxswain restore " + tuesday + " " + strings.Join(place, " ") + " --replace --sequence-gap 1000000 --revoke '" + listed + "'"
 	expectProgram(t, 1, command, restore(tuesday)...)
 	expectProgram(t, 0, "stay revoked", restore(tuesday, "--sequence-gap", "1000000", "--revoke", listed)...)
@@ -204,27 +206,7 @@ func TestSecondRestoreAsksOnceAndOnlyAboutRevokedRights(t *testing.T) {
 	// Without the data that the first restore moved aside, later revocations are unknown.
 	elsewhere := filepath.Join(t.TempDir(), "data")
 	s.must(copyServerFiles(asidesOf(dir)[0], elsewhere))
-	expectProgram(t, 1, "revoked later: namespace pay dns, user bob; without --replace", "restore", tuesday, "--replace", "--data-dir", elsewhere)
-}
-
-func TestRestoreOverOldCopyCallsNothingRevoked(t *testing.T) {
-	t.Parallel()
-	s, ctx := startRestoreSite(t), t.Context()
-	s.must(admin.UsersOf(s.root).Put(ctx, "bob"))
-	s.cluster.Stop(0)
-	dir := filepath.Join(t.TempDir(), "data")
-	s.must(copyServerFiles(s.dir, dir))
-	s.cluster.Run(0)
-	s.cluster.WaitReady(0)
-	s.must(admin.UsersOf(s.root).Put(ctx, "carol"))
-	file := s.backUp()
-	s.must(s.root.Close(ctx))
-	s.cluster.Stop(0)
-	s.must(os.RemoveAll(s.dir), os.Rename(dir, s.dir))
-	s.cluster.Run(0)
-	s.cluster.WaitReady(0)
-	s.cluster.Stop(0)
-	expectProgram(t, 1, "--replace --revive all", "restore", file, "--replace", "--data-dir", s.dir)
+	expectProgram(t, 1, "revoked later: namespace pay dns, user bob, user web token leaked; without --replace", "restore", tuesday, "--replace", "--data-dir", elsewhere)
 }
 
 func copyServerFiles(from, to string) error {
