@@ -18,19 +18,21 @@ import (
 
 // longRequests has a request for each route that streams events or waits.
 var longRequests = map[string]string{
-	"GET /v1/watch/{path}":            "/v1/watch/tree?recursive=true&data=true",
-	"GET /v1/changes":                 "/v1/changes?paths=/tree",
-	"GET /v1/config/{name}":           "/v1/config/c?follow=true",
-	"GET /v1/services/{name}":         "/v1/services/web?follow=true",
-	"GET /v1/elections/{name}":        "/v1/elections/e?follow=true",
-	"POST /v1/elections/{name}":       "/v1/elections/e?wait=1m",
-	"POST /v1/locks/{name}":           "/v1/locks/l?wait=1m",
-	"POST /v1/queues/{name}/take":     "/v1/queues/q/take?wait=1m",
-	"POST /v1/queues/{name}/batch":    "/v1/queues/q/batch?take=2&wait=1m",
-	"POST /v1/limiters/{name}":        "/v1/limiters/l?rate=0.01&burst=1&wait=1h",
-	"POST /v1/semaphores/{name}":      "/v1/semaphores/s?wait=1m&ticket=$TICKET",
-	"GET /v1/queues/{name}/jobs/{id}": "/v1/queues/later/jobs/500-0000000001?wait=1m",
-	"PUT /v1/session":                 "/v1/session?wait=1m",
+	"GET /v1/watch/{path}":                  "/v1/watch/tree?recursive=true&data=true",
+	"GET /v1/changes":                       "/v1/changes?paths=/tree",
+	"GET /v1/config/{name}":                 "/v1/config/c?follow=true",
+	"GET /v1/services/{name}":               "/v1/services/web?follow=true",
+	"GET /v1/elections/{name}":              "/v1/elections/e?follow=true",
+	"POST /v1/elections/{name}":             "/v1/elections/e?wait=1m",
+	"POST /v1/locks/{name}":                 "/v1/locks/l?wait=1m",
+	"POST /v1/queues/{name}/take":           "/v1/queues/q/take?wait=1m",
+	"POST /v1/queues/{name}/batch":          "/v1/queues/q/batch?take=2&wait=1m",
+	"POST /v1/limiters/{name}":              "/v1/limiters/l?rate=0.01&burst=1&wait=1h",
+	"POST /v1/semaphores/{name}":            "/v1/semaphores/s?wait=1m&ticket=$TICKET",
+	"GET /v1/queues/{name}/jobs/{id}":       "/v1/queues/later/jobs/500-0000000001?wait=1m",
+	"POST /v1/partitions/{name}/join":       "/v1/partitions/p/join?wait=1m",
+	"POST /v1/partitions/{name}/assignment": "/v1/partitions/p/assignment?wait=1m",
+	"PUT /v1/session":                       "/v1/session?wait=1m",
 }
 
 // TestEveryStreamEndsWithItsConnection disconnects each long request after every message of its
@@ -40,6 +42,7 @@ var longRequests = map[string]string{
 func TestEveryStreamEndsWithItsConnection(t *testing.T) {
 	testkit.SkipSlow(t)
 	const hop, setup = 250 * time.Microsecond, 20 * time.Millisecond // a message takes two hops
+	const member = `{"member":"a","partitions":["p0"],"known":["p0"]}`
 	for route, path := range longRequests {
 		t.Run(route, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -51,6 +54,7 @@ func TestEveryStreamEndsWithItsConnection(t *testing.T) {
 					{"PUT /v1/nodes/queues/later/items/500-0000000001?parents", "", "", 201, ""},
 					{"PUT /v1/limiters/l?rate=0.01&burst=1", "", "", 204, ""},
 					{"POST /v1/limiters/l?rate=0.01&burst=1", "", "", 200, "true"},
+					{"POST /v1/partitions/p/join", member, holder, 200, ""},
 					{"PUT /v1/services/web/a", `{"address":"10.0.0.1:80"}`, holder, 201, ""},
 				})
 				for _, request := range []string{"PUT /v1/config/c", "POST /v1/elections/e", "POST /v1/locks/l"} {
@@ -65,6 +69,8 @@ func TestEveryStreamEndsWithItsConnection(t *testing.T) {
 				var body string
 				if method == http.MethodPut {
 					body = fmt.Sprintf(`{"holds":[%q]}`, permit.Hold)
+				} else if strings.Contains(route, "partitions") {
+					body = member
 				}
 				disconnectAfter := func(d time.Duration) {
 					ctx, cancel := context.WithTimeout(t.Context(), d)
