@@ -2,11 +2,13 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/health"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
 )
@@ -37,7 +39,8 @@ func (b *backend) suspectsUnimported() bool {
 		return may
 	}
 	for _, peer := range b.raft.Probed(time.Time{}) {
-		if peer.Report != nil && peer.Report.Unimported {
+		var report health.Report
+		if json.Unmarshal(peer.Report, &report) == nil && report.Unimported {
 			return true
 		}
 	}
