@@ -400,7 +400,7 @@ export class Client {
    * Stores a JSON value as a new version. With `ifZxid` it rejects with a ConflictError unless that one is current.
    * It rejects with an InvalidError if value violates the JSON Schema. Passing `schema` replaces that, and `{}` removes it.
    */
-  async setConfig<T>(name: string, value: T, options: ConfigOptions & { schema?: Record<string, unknown> } = {}): Promise<Config<T>> {
+  async setConfig<T>(name: string, value: T, options: ConfigOptions & { schema?: object } = {}): Promise<Config<T>> {
     const { ifZxid, comment, schema, signal } = checkOptions(options, "ifZxid comment schema signal");
     // A Promise or a Map would be encoded as {}, which removes the schema.
     if (schema !== undefined && Object.prototype.toString.call(schema) !== "[object Object]") throw new TypeError("schema must be a plain object");
