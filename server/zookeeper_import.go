@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -39,8 +38,7 @@ func (b *backend) suspectsUnimported() bool {
 		return may
 	}
 	for _, peer := range b.raft.Probed(time.Time{}) {
-		var report health.Report
-		if json.Unmarshal(peer.Report, &report) == nil && report.Unimported {
+		if report, err := health.UnmarshalReport(peer.Report); err == nil && report.Unimported {
 			return true
 		}
 	}
