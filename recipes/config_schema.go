@@ -6,13 +6,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
+	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/internal/clientside/valueschema"
 	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
@@ -88,14 +87,14 @@ func (cf *Config[T]) prepare(ctx context.Context, r *revision, ch configChange, 
 	return data, ops, cf.conforms(ctx, schema, data)
 }
 
-// createSchemaOp gives a new schema the config's ACL, because whoever can edit the schema can make
-// readers fall back to an older version.
+// createSchemaOp gives a new schema the config's ACL, because editing the schema can make readers
+// fall back to an older version.
 func (cf *Config[T]) createSchemaOp(ctx context.Context, r *revision, schema []byte) (client.Op, error) {
 	if r.stat.Mzxid == 0 {
 		return client.CreateOp(schemaPath(cf.path), schema), nil
 	}
 	list, _, err := cf.c.ACL(ctx, cf.path)
-	if slices.ContainsFunc(list, func(e access.Entry) bool { return e.ID.Scheme == access.Digest }) && slices.Equal(list, list.WithoutHashes()) {
+	if plumbing.HidesHashes(list) {
 		err = fmt.Errorf("%w: copying the config's digest ACL to its schema needs the admin permission", client.ErrNoAuth)
 	}
 	return client.CreateOp(schemaPath(cf.path), schema, client.WithACL(list)), err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
@@ -77,10 +76,7 @@ func Read(ctx context.Context, c *client.Client, path string) (Item, error) {
 
 // hidesHashes reports whether the server has withheld part of the ACL, which therefore cannot be
 // copied.
-func (i Item) hidesHashes() bool {
-	hasDigest := slices.ContainsFunc(i.acl, func(e access.Entry) bool { return e.ID.Scheme == access.Digest })
-	return hasDigest && slices.Equal(i.acl, i.acl.WithoutHashes())
-}
+func (i Item) hidesHashes() bool { return plumbing.HidesHashes(i.acl) }
 
 func (i Item) releaseOp() client.Op { return client.DeleteOp(nodepath.Join(i.path, layout.ClaimName)) }
 
