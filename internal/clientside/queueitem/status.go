@@ -110,7 +110,7 @@ func (c Claim) Finish(ctx context.Context, result []byte, keep time.Duration, op
 		}
 		err = c.End(Fallback(ctx, n), slices.Concat(ops, status, []client.Op{client.DeleteTreeOp(c.Item)}))
 		// A full cluster's rejection is not recorded under the key. A retry then finds the claim
-		// gone, and must go on to the fallback that ended it.
+		// gone, and must continue with the fallback that ended it.
 		if !MayBeDueToStatus(err, len(ops)) && !(keyed && errors.Is(err, c.Lost)) {
 			break
 		}

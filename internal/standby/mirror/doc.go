@@ -77,8 +77,8 @@
 // The rows apply with the roles exchanged too, so a mirror also acts on a failover that its source
 // has recorded. TestFailoverModel checks them.
 //
-// A failover also stores [wire.UnconfirmedProblem] in the target. Whoever finds the source read-only
-// clears it: a mirror, [Mirror.Supersede], or [Mirror.Reset] in the source.
+// A failover also stores [wire.UnconfirmedProblem] in the target. A mirror, [Mirror.Supersede] or
+// [Mirror.Reset] in the source clears it on finding the source read-only.
 //
 // # etcd keys
 //

@@ -90,7 +90,7 @@ func (s *site) answer(output string, b backup, answers map[string]string) (chang
 	if m := revokedLater.FindStringSubmatch(output); m != nil && b.epoch == s.epoch {
 		for right := range strings.SplitSeq(m[1], ", ") {
 			if !s.everRevoked[itemOf(right)] {
-				s.fail("D8: nobody has revoked %s", right)
+				s.fail("D8: %s was never revoked", right)
 			}
 		}
 	}
