@@ -9,7 +9,7 @@ updates:
       go:
         patterns: ["*"]
     ignore:
-      # Dragonboat and its own libraries stay at one commit; see docs/dragonboat.md.
+      # Dragonboat and its own libraries stay at one commit; see docs/architecture.md.
       - dependency-name: github.com/lni/*
 
   - package-ecosystem: pip

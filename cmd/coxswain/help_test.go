@@ -20,7 +20,7 @@ const settingsIntro = `# Settings
 
 These are the settings of ´coxswain serve´. Each can be given as a flag (´--data-dir´), an environment
 variable (´COXSWAIN_DATA_DIR´) or a key in the configuration file (´data-dir´), in that order of
-precedence. Those marked reloadable take effect on [´coxswain reload´](operations.md#reloading); the
+precedence. Those marked reloadable take effect on [´coxswain reload´](cluster.md#reloading); the
 others need a restart. Sizes are written like ´512MiB´, and times like ´200ms´ or ´1h´.
 `
 

@@ -17,7 +17,7 @@
 // Run make suite NAME=chaos FOR=1h as root. FLAGS=-chaos.fsync=5ms slows every fsync, so that
 // pipelining and background syncs stay active. FLAGS=-chaos.rtt=20ms separates the servers, so that
 // offers do. Power loss needs mkfs.ext4 and loop devices. Within the supported range of
-// docs/timing.md, a run also requires progress and that no lock is lost. NAME=chaos-raise gives each
+// docs/performance.md, a run also requires progress and that no lock is lost. NAME=chaos-raise gives each
 // round a cluster that was upgraded from the latest release, and raises its feature level during the
 // faults.
 //

@@ -59,12 +59,12 @@ func (p searchDialog) results() []string {
 // searches are what a user might type, with the pages or sections that answer it. The first six
 // are quoted from error messages.
 var searches = []struct{ term, targets string }{
-	{"no quorum", "operations"},
+	{"no quorum", "cluster"},
 	{"their share of --memory-limit", "limits"},
 	{"quota exceeded", "limits"},
 	{"read-only standby", "limits standby"},
 	{"login failed", "limits security"},
-	{"no permission", "operations security"},
+	{"no permission", "cluster security"},
 	{"restore backup", "backup"},
 	{"certificate expired", "security alerts"},
 	{"replace a server", "cluster"},
