@@ -26,8 +26,8 @@ func interpreters(t *testing.T) string {
 var exampleName = regexp.MustCompile(`(?m)^(?:#|//) (examples/\S+):`)
 
 // TestInteropPrograms runs the Python and JavaScript blocks of the manual and the packages' READMEs.
-// One that commits to /report must leave "done" there, and its lock free. A block that names an
-// example must equal it, and is run by TestInteropExamples.
+// Each must print what its comments state. One that commits to /report must leave "done" there, and
+// its lock free. A block that names an example must equal it, and is run by TestInteropExamples.
 func TestInteropPrograms(t *testing.T) {
 	pages := manual(t)
 	for _, name := range []string{"client/python/README.md", "client/typescript/README.md"} {
@@ -56,7 +56,8 @@ func TestInteropPrograms(t *testing.T) {
 				if strings.Contains(b.text, "kazoo") {
 					interpreter = "/usr/bin/python3 -"
 				}
-				steps := []step{{command: interpreters(t) + serveHTTP}, {command: interpreter + " <<'END'\n" + b.text + "END\n"}}
+				steps := []step{{command: interpreters(t) + serveHTTP}, {command: interpreter + " >printed <<'END'\n" + b.text + "END\n"}}
+				steps = append(steps, step{command: "cat printed\n", shown: statedOutput(b.text), console: true})
 				if strings.Contains(b.text, `"/report"`) {
 					steps = append(steps, step{command: "cox get /report; cox lock --try report -- true\n", shown: "done", console: true})
 				}

@@ -1,8 +1,9 @@
 // Package docs_test tests the manual: README.md and the pages in this directory.
 //
 // It runs each page's sh and console blocks in one shell, and its go blocks on a new server. In expected
-// output, "…" matches any text. Mark a block "sh not-run" to exclude it. Other packages run the
-// runbooks' blocks, so search the repository for a page's name before changing them.
+// output, "…" matches any text. A Go, Python or JavaScript block states its output in comments that
+// start with "prints:". Mark a block "sh not-run" to exclude it. Other packages run the runbooks'
+// blocks, so search the repository for a page's name before changing them.
 //
 // The tests also check links, flags, metrics, HTTP routes, and the files and tests that pages cite.
 package docs_test

@@ -18,8 +18,10 @@ var exampleFunction = regexp.MustCompile(`(?m)^func ([a-z]\w*)\(`)
 func TestGoExamples(t *testing.T) {
 	pages := manual(t)
 	source := readFile(t, "docs/testdata/snippets.go")
+	stated := map[int]string{} // by page
 	for i, p := range pages {
 		var functions []string
+		var called string
 		for _, b := range p.blocks {
 			switch {
 			case b.kind != "go":
@@ -29,6 +31,7 @@ func TestGoExamples(t *testing.T) {
 				}
 			case strings.HasPrefix(b.text, "func ") || strings.HasPrefix(b.text, "type "):
 				source += b.text
+				called += b.text
 				for _, m := range exampleFunction.FindAllStringSubmatch(b.text, -1) {
 					functions = append(functions, m[1])
 				}
@@ -38,13 +41,22 @@ func TestGoExamples(t *testing.T) {
 		}
 		if functions != nil {
 			source += fmt.Sprintf("func TestPage%d(t *testing.T) { callAll(t, %s) }\n", i, strings.Join(functions, ", "))
+			stated[i] = statedOutput(called)
 		}
 	}
 	file := filepath.Join(t.TempDir(), "snippets_test.go")
 	if err := os.WriteFile(file, []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.Command("go", "test", "-vet=off", file).CombinedOutput(); err != nil {
+	out, err := exec.Command("go", "test", "-vet=off", "-v", file).CombinedOutput()
+	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
+	}
+	for i, want := range stated {
+		_, printed, _ := strings.Cut(string(out), fmt.Sprintf("=== RUN   TestPage%d\n", i))
+		printed, _, _ = strings.Cut(printed, "--- PASS")
+		if !matches(want, printed) {
+			t.Errorf("%s: the Go examples state:\n%s\nthey print:\n%s", pages[i].name, want, printed)
+		}
 	}
 }

@@ -47,7 +47,11 @@ func call(ctx context.Context, c *client.Client, f any) error {
 	case func(context.Context, *client.Client) error:
 		return f(ctx, c)
 	case func(context.Context, *recipes.Queue) error:
-		return f(ctx, recipes.NewQueue(c, "/queues/jobs"))
+		jobs := recipes.NewQueue(c, "jobs")
+		if _, err := jobs.Put(ctx, []byte("photo-18.jpg")); err != nil {
+			return err
+		}
+		return f(ctx, jobs)
 	case func(context.Context, *client.Client, func() error) error:
 		return f(ctx, c, func() error { return nil })
 	case func(context.Context, *client.Client, func([]byte) error) error:
