@@ -9,8 +9,8 @@
 // # Components
 //
 // [Server] wires, starts and stops these components. Each owns its state and its lock. A file's
-// name begins with its component, as in conn_write.go. docs/architecture.md lists the functions on
-// the main paths, and docs/semantics.md defines numbered rules such as W-9.
+// name begins with its component, as in conn_write.go. docs/reference/code-paths.md lists the
+// functions on the main paths, and docs/semantics.md defines numbered rules such as W-9.
 //
 //   - replica holds the replicated state and applies the log.
 //   - connections indexes client connections, and admits them under the rules of package connlimit.
