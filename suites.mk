@@ -138,12 +138,13 @@ suite.planted-patch = -tags planted ./internal/test/planted -run TestPatchIsCaug
 bench: build
 	@bin/coxbench --local 3 $(FLAGS)
 ## compare with ZooKeeper and etcd in PEER_ROUNDS=5 of PEER_DURATION=5s; PEER_ROWS=set-64,mix selects rows
-bench-peers: build
-	@cd bench/peers/etcd && $(GO) build -trimpath -o ../../../bin/peers-etcd tool
-	@cd bench/peers && $(GO) build -trimpath -o ../../bin/coxpeers .
+bench-peers: build peer-binaries
 	@bin/coxpeers --rounds $(or $(PEER_ROUNDS),5) --duration $(or $(PEER_DURATION),5s) \
 		$(if $(PEER_ROWS),--only "$(PEER_ROWS)" --out bin/peers.md --json bin/peers-some.jsonl)
 BULLMQ = bullmq@6.9.14 ioredis@6.2.0
+## compare each client with its peer's own; CELLS='asyncio/get,*/add' selects (needs zookeeper, redis-server and etcd-client)
+bench-grid: binaries clients peer-binaries bin/_bench-grid/installed
+	@bin/coxpeers grid --only '$(CELLS)' $(FLAGS)
 ## compare the workers' CPU time per job with BullMQ's (needs redis-server); FLAGS=--help lists the options
 bench-jobs: binaries clients
 	mkdir -p bin/_bench-jobs && cp bench/jobs/workers/* bin/_bench-jobs
@@ -152,8 +153,6 @@ bench-jobs: binaries clients
 	bin/coxjobs $(FLAGS)
 ## measure the etcd port's memory with many leases and large puts, and the import from etcd
 suite.bench-etcd = -tags interop ./internal/test/etcdpeer -run '^$$' -bench . -benchtime 1x -timeout 0
-## compare the Python client with kazoo on ZooKeeper (needs zookeeper and python3-kazoo)
-suite.bench-clients = -tags interop ./internal/test/clients -run '^$$' -bench Kazoo -benchtime 5x
 ## compare each language's queue worker with a hand-written pool
 suite.bench-workers = -tags interop ./internal/test/clients -run '^$$' -bench WorkerAgainstPool -benchtime 5x -timeout 30m
 ## measure a team's write latency beside a neighbour with many small or large writes in flight
@@ -171,13 +170,20 @@ suite.scale = ./internal/test/scale -run 'TestReport/$(TESTS)' -timeout 0 -scale
 ## run the Go benchmarks of the core
 suite.microbench = ./znode ./session ./wire ./internal/core/state ./internal/core/watch -run '^$$' -bench . -benchtime 0.3s -benchmem
 
+peer-binaries:
+	@cd bench/peers/etcd && $(BUILD) -o ../../../bin/peers-etcd tool
+	@cd bench/peers && $(BUILD) -o ../../bin/coxpeers .
+bin/_bench-grid/installed: suites.mk
+	@python3 -m venv $(@D)/python && $(@D)/python/bin/pip install --quiet --disable-pip-version-check kazoo==2.11.0
+	@npm install --silent --ignore-scripts --no-audit --prefix $(@D) $(BULLMQ) etcd3@1.1.2 && touch $@
+
 upgrade: precompile-releases
 stability reach: binaries
 clients-load: export PATH := $(PATH):/usr/sbin
 
 GO_SUITES := $(patsubst suite.%,%,$(filter suite.%,$(.VARIABLES)))
-ALL_SUITES = $(GO_SUITES) simulate alerts zookeeper-suites test-apiserver repeat fuzz bench bench-peers bench-jobs
-.PHONY: suite $(ALL_SUITES)
+ALL_SUITES = $(GO_SUITES) simulate alerts zookeeper-suites test-apiserver repeat fuzz bench bench-peers bench-grid bench-jobs
+.PHONY: suite peer-binaries $(ALL_SUITES)
 
 $(GO_SUITES):
 	$(GO) test -vet=off -count=1 -v $(suite.$@) $(FLAGS)

@@ -12,8 +12,8 @@ import (
 // coxswain is a cluster of ours that ZooKeeper and etcd clients can use, too.
 type coxswain struct {
 	*load.CoxCluster
-	binary, dir            string
-	zooKeeper, etcd, admin []string // addresses of those ports
+	binary, dir                  string
+	zooKeeper, etcd, http, admin []string // addresses of those ports
 }
 
 // startCoxswain starts n servers of binary and waits until each serves.
@@ -21,7 +21,7 @@ func startCoxswain(ctx context.Context, at *site, binary string, n int) (*coxswa
 	if err := built(binary, "make build"); err != nil {
 		return nil, err
 	}
-	addrs, err := at.addrs(n, 5)
+	addrs, err := at.addrs(n, 6)
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +29,8 @@ func startCoxswain(ctx context.Context, at *site, binary string, n int) (*coxswa
 	for i := range places {
 		places[i] = process.Place{
 			Client: addrs[n+i], Raft: addrs[2*n+i], Admin: addrs[3*n+i],
-			Through: at.command(i, "env", "COXSWAIN_ZOOKEEPER_ADDR="+addrs[i], "COXSWAIN_ETCD_ADDR="+addrs[4*n+i]),
+			Through: at.command(i, "env", "COXSWAIN_ZOOKEEPER_ADDR="+addrs[i], "COXSWAIN_ETCD_ADDR="+addrs[4*n+i],
+				"COXSWAIN_HTTP_ADDR="+addrs[5*n+i]),
 		}
 	}
 	dir, err := at.newDir()
@@ -38,13 +39,17 @@ func startCoxswain(ctx context.Context, at *site, binary string, n int) (*coxswa
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyMax)
 	defer cancel()
-	servers, err := process.StartAt(ctx, binary, dir, places, "--insecure-raft")
+	flags := []string{"--insecure-raft"}
+	if at.security != nil {
+		flags = at.security.coxswainFlags()
+	}
+	servers, err := process.StartAt(ctx, binary, dir, places, flags...)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	return &coxswain{
 		CoxCluster: &load.CoxCluster{Cox: load.NewCox(servers.Addrs()), Servers: servers},
-		binary:     binary, dir: dir, zooKeeper: addrs[:n], admin: addrs[3*n : 4*n], etcd: addrs[4*n:],
+		binary:     binary, dir: dir, zooKeeper: addrs[:n], admin: addrs[3*n : 4*n], etcd: addrs[4*n : 5*n], http: addrs[5*n:],
 	}, nil
 }
 

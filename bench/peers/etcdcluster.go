@@ -18,7 +18,8 @@ import (
 // heartbeats of 100 ms, elections after a second.
 type etcd struct {
 	*processes
-	urls []string // where clients connect
+	urls     []string // where clients connect
+	tlsAddrs []string // open only on a secured site
 }
 
 // startEtcd starts n servers of binary, which is that of the module in etcd/, and waits until each serves.
@@ -30,7 +31,7 @@ func startEtcd(ctx context.Context, at *site, binary string, n int) (*etcd, erro
 	if err := built(binary, "make bench-peers"); err != nil {
 		return nil, err
 	}
-	addrs, err := at.addrs(n, 2)
+	addrs, err := at.addrs(n, 3)
 	if err != nil {
 		return nil, err
 	}
@@ -38,20 +39,29 @@ func startEtcd(ctx context.Context, at *site, binary string, n int) (*etcd, erro
 	if err != nil {
 		return nil, err
 	}
-	e := &etcd{processes: p}
+	e := &etcd{processes: p, tlsAddrs: addrs[2*n:]}
+	scheme := "http://"
+	if at.security != nil {
+		scheme = "https://"
+	}
 	var members []string
 	for i := range n {
 		e.urls = append(e.urls, "http://"+addrs[i])
-		members = append(members, "server"+strconv.Itoa(i+1)+"=http://"+addrs[n+i])
+		members = append(members, "server"+strconv.Itoa(i+1)+"="+scheme+addrs[n+i])
 	}
 	for i, s := range p.servers {
-		peer := "http://" + addrs[n+i]
-		s.argv = []string{
+		peer, listen := scheme+addrs[n+i], e.urls[i]
+		var secure []string
+		if at.security != nil {
+			listen += ",https://" + e.tlsAddrs[i] // the plaintext port remains for probes
+			secure = at.security.etcdFlags()
+		}
+		s.argv = append([]string{
 			binary, "--name", "server" + strconv.Itoa(i+1), "--data-dir", p.DataDir(i),
-			"--listen-client-urls", e.urls[i], "--advertise-client-urls", e.urls[i],
+			"--listen-client-urls", listen, "--advertise-client-urls", e.urls[i],
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
 			"--initial-cluster", strings.Join(members, ","), "--initial-cluster-state", "new",
-		}
+		}, secure...)
 	}
 	if err := p.start(ctx, func(ctx context.Context, i int) error { return e.serves(ctx, i) }); err != nil {
 		return nil, err
@@ -84,10 +94,10 @@ func (e *etcd) Dial(ctx context.Context, n int) (load.Client, error) {
 	return dialEtcd(ctx, rotated(e.urls, n))
 }
 
-// rotated returns the addresses in the order for the nth client.
-func rotated(addrs []string, n int) []string {
-	first := n % len(addrs)
-	return slices.Concat(addrs[first:], addrs[:first])
+// rotated returns the items in the order for the nth client or round.
+func rotated[T any](items []T, n int) []T {
+	first := n % len(items)
+	return slices.Concat(items[first:], items[:first])
 }
 
 func (e *etcd) addr(i int) string { return e.urls[i] }

@@ -7,6 +7,7 @@
 //	coxpeers --only crash --all-rounds     repeats a slow row too
 //	coxpeers --continue                    goes on where an interrupted run has ended
 //	coxpeers --render                      writes the report again and measures nothing
+//	coxpeers grid                          compares the clients instead; make bench-grid builds what it needs
 //
 // It is a module of its own, so that the clients of ZooKeeper and etcd are no dependencies of coxswain; etcd's server is another,
 // in etcd/. ZooKeeper is that of Debian's package. It runs on Linux.
@@ -35,7 +36,7 @@ type usageError struct{ error }
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := newApp(func(c *cli.Context) error { return compare(ctx, c) }).Run(os.Args); err != nil {
+	if err := newApp(func(c *cli.Context) error { return compare(ctx, c) }).RunContext(ctx, os.Args); err != nil {
 		fmt.Fprintln(os.Stderr, "coxpeers:", err)
 		var usage usageError
 		if errors.As(err, &usage) {
@@ -47,7 +48,8 @@ func main() {
 
 func newApp(action cli.ActionFunc) *cli.App {
 	return &cli.App{
-		Name: "coxpeers", Usage: "compare coxswain with ZooKeeper and etcd", HideHelpCommand: true, UsageText: "coxpeers [options]",
+		Name: "coxpeers", Usage: "compare coxswain with ZooKeeper and etcd", HideHelpCommand: true, UsageText: "coxpeers [options]\ncoxpeers grid [options]",
+		Commands:    []*cli.Command{gridCommand()},
 		Description: "Rows: " + rowNames() + ".",
 		Flags: []cli.Flag{
 			&cli.IntFlag{Name: "rounds", Value: 5, Usage: "number of interleaved rounds; slow rows use fewer"},

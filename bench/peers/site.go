@@ -14,8 +14,9 @@ import (
 
 // site is where servers run. The zero value is loopback and the real disk.
 type site struct {
-	network *chaos.Network // one namespace for server i of all systems
-	port    uint16         // the last one assigned in the namespaces
+	network  *chaos.Network // one namespace for server i of all systems
+	port     uint16         // the last one assigned in the namespaces
+	security *security      // nil: plaintext, without logins
 }
 
 // openSite returns a site for n servers on which profiles can be imposed.

@@ -34,8 +34,9 @@ func zooKeeperMissing() error {
 // acknowledgement, the heap that the JVM chooses.
 type zooKeeper struct {
 	*processes
-	addrs   []string // where clients connect
-	curator *curator // nil until a recipe is measured
+	addrs    []string // where clients connect
+	tlsAddrs []string // open only on a secured site
+	curator  *curator // nil until a recipe is measured
 }
 
 // startZooKeeper starts n servers and waits until each serves.
@@ -43,7 +44,7 @@ func startZooKeeper(ctx context.Context, at *site, n int) (*zooKeeper, error) {
 	if err := zooKeeperMissing(); err != nil {
 		return nil, err
 	}
-	addrs, err := at.addrs(n, 3)
+	addrs, err := at.addrs(n, 4)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +52,7 @@ func startZooKeeper(ctx context.Context, at *site, n int) (*zooKeeper, error) {
 	if err != nil {
 		return nil, err
 	}
-	z := &zooKeeper{processes: p, addrs: addrs[:n]}
+	z := &zooKeeper{processes: p, addrs: addrs[:n], tlsAddrs: addrs[3*n:]}
 	var members strings.Builder // none: a server on its own
 	for i := 0; i < n && n > 1; i++ {
 		_, election, _ := net.SplitHostPort(addrs[2*n+i])
@@ -79,6 +80,9 @@ func (z *zooKeeper) configure(i int, members string) error {
 	// off, because three of them want the same port.
 	config := fmt.Sprintf("tickTime=2000\ninitLimit=10\nsyncLimit=5\nmaxClientCnxns=0\nadmin.enableServer=false\n"+
 		"4lw.commands.whitelist=srvr\ndataDir=%s\nclientPortAddress=%s\nclientPort=%s\n%s", z.DataDir(i), host, port, members)
+	if z.site.security != nil {
+		config += z.site.security.zooKeeperConfig(z.tlsAddrs[i])
+	}
 	z.servers[i].argv = []string{java, "-cp", zooKeeperJar, "org.apache.zookeeper.server.quorum.QuorumPeerMain", file}
 	return errors.Join(
 		os.WriteFile(file, []byte(config), 0o644),
