@@ -54,8 +54,10 @@ func (cf *Config[T]) Check(ctx context.Context, value T, options ...ConfigSetOpt
 // prepare encodes and checks the value of a change to r. It returns the operations which ensure
 // that the value is stored beside the schema that it was checked against.
 func (cf *Config[T]) prepare(ctx context.Context, r *revision, ch configChange, value T) (data []byte, ops []client.Op, err error) {
-	if strings.Contains(cf.path+"/", "/"+layout.SchemaName+"/") {
-		return nil, nil, fmt.Errorf("%w: the name %s is reserved for a config's schema", client.ErrBadArguments, layout.SchemaName)
+	for name := range strings.SplitSeq(cf.path, "/") {
+		if name == layout.SchemaName || layout.ParseVersion(name) > 0 {
+			return nil, nil, fmt.Errorf("%w: the name %s is reserved for a config's schema or history", client.ErrBadArguments, name)
+		}
 	}
 	schema, path := r.schema, schemaPath(cf.path)
 	switch {

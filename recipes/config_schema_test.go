@@ -10,6 +10,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
@@ -203,4 +204,19 @@ func TestConfigDeleteRemovesSchema(t *testing.T) {
 		}
 		setRate(t, cf, 11)
 	}
+}
+
+func TestConfigRejectsReservedNames(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		_, c := startWithRoot(t)
+		for _, name := range []string{"a/v-0000000009", "a/v-0000000009/b", "a/.schema", "a/.schema/b"} {
+			wantError(t, name, errorOf(recipes.NewConfig[int](c, name).Set(within(t), 1)), client.ErrBadArguments)
+		}
+		for _, name := range []string{"a", "a/v-9", "a/v-0000000009x"} {
+			must(t, errorOf(recipes.NewConfig[int](c, name).Set(within(t), 1)))
+		}
+		if history, err := recipes.NewConfig[int](c, "a").History(within(t)); len(history) != 1 || err != nil {
+			t.Errorf("history: %+v, %v", history, err)
+		}
+	})
 }
