@@ -175,7 +175,7 @@ func (q *Queue) Requeue(ctx context.Context, id string) error {
 		if from := queueitem.From(path); from != "" {
 			return from, nil
 		}
-		return "", fmt.Errorf("%w: the item has not failed, or does not record where; move it instead", client.ErrBadArguments)
+		return "", fmt.Errorf("%w: the item has not failed, was already retried, or does not record the queue in which it failed", client.ErrBadArguments)
 	})
 	return err
 }
