@@ -9,7 +9,6 @@ import (
 
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
-	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/retrylog"
 	"github.com/coxswain-io/coxswain/wire"
 )
@@ -149,15 +148,9 @@ func (f *follower) checkReadable(ctx context.Context, tree *nodeTree, missing mi
 	if _, listed := tree.Get(nodeAt{path: c.path}); !listed && tree.Len() > 0 {
 		return &client.Error{Code: wire.CodeNoAuth, Op: "list", Path: c.path}
 	}
-	// The service's reserved subtree is hidden from ordinary users, and holds none of their data.
-	if _, listed := tree.Get(nodeAt{path: access.ReservedRoot}); !listed && missing["/"] == 1 {
-		names, _, err := c.client.Children(ctx, "/", local)
-		if err != nil {
-			return err
-		}
-		if slices.Contains(names, nodepath.Name(access.ReservedRoot)) {
-			delete(missing, "/")
-		}
+	_, listed := tree.Get(nodeAt{path: access.ReservedRoot})
+	if err := missing.ignoreReserved(ctx, c.client, listed, local); err != nil {
+		return err
 	}
 	return missing.check(c.path, c.readableDepth)
 }

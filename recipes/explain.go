@@ -203,15 +203,7 @@ func listNodes(
 		}
 		return nil, nil, 0, fmt.Errorf("%w: the subtree has more than %d nodes", client.ErrTooMany, explainMax)
 	}
-	if missing["/"] == 1 && !slices.ContainsFunc(kept, func(e client.Entry) bool { return e.Path == access.ReservedRoot }) {
-		// If the one unreadable child of the root is the service's reserved subtree, do not count
-		// it as missing, because it contains no recipes.
-		var names []string
-		names, _, err = c.Children(ctx, "/")
-		if slices.Contains(names, nodepath.Name(access.ReservedRoot)) {
-			delete(missing, "/")
-		}
-	}
+	err = missing.ignoreReserved(ctx, c, slices.ContainsFunc(kept, func(e client.Entry) bool { return e.Path == access.ReservedRoot }))
 	if err == nil {
 		kept, err = addKazooQueues(ctx, c, kept, missing, zxid)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/clientside/queueitem"
@@ -162,6 +163,7 @@ const (
 func FindQueues(ctx context.Context, c *client.Client, root string) (paths []string, complete bool, err error) {
 	found, missing := map[string]bool{}, missingChildren{}
 	var asOf client.Zxid
+	listedReserved := false
 	for after, searched := "", 0; searched < queueSearchMax; {
 		page, err := c.ListPage(ctx, root, after, queueSearchPage, client.WithStats(), client.AsOf(asOf))
 		if err != nil && !errors.Is(err, client.ErrNoNode) {
@@ -176,6 +178,7 @@ func FindQueues(ctx context.Context, c *client.Client, root string) (paths []str
 				searched++
 			}
 			after = n.Path
+			listedReserved = listedReserved || n.Path == access.ReservedRoot
 			part := nodepath.Parent(n.Path)
 			inQueue := nodepath.Name(part) == consumersName && strings.HasPrefix(nodepath.Name(n.Path), takePrefix)
 			queue := nodepath.Parent(part)
@@ -203,7 +206,8 @@ func FindQueues(ctx context.Context, c *client.Client, root string) (paths []str
 			}
 		}
 		if !page.More {
-			return paths, len(missing) == 0, nil
+			err := missing.ignoreReserved(ctx, c, listedReserved)
+			return paths, len(missing) == 0, failed("find queues", root, err)
 		}
 	}
 	return paths, false, nil

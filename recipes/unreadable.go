@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
@@ -71,6 +72,19 @@ func (m missingChildren) add(e *client.Entry) {
 	if e.Stat.NumChildren > 0 {
 		m[e.Path] = e.Stat.NumChildren
 	}
+}
+
+// ignoreReserved stops counting the service's reserved subtree, which is hidden from ordinary users
+// and holds none of their data. listed reports whether the list returned it.
+func (m missingChildren) ignoreReserved(ctx context.Context, c *client.Client, listed bool, options ...client.ReadOption) error {
+	if listed || m["/"] != 1 {
+		return nil
+	}
+	names, _, err := c.Children(ctx, "/", options...)
+	if slices.Contains(names, nodepath.Name(access.ReservedRoot)) {
+		delete(m, "/")
+	}
+	return err
 }
 
 // check fails if a node at most depth levels below root is missing.

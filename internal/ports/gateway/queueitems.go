@@ -34,12 +34,14 @@ const (
 var (
 	itemStates = []string{stateReady, string(recipes.ItemClaimed), stateDelayed, stateFailed, string(recipes.ItemBlocked)}
 	stateParam = param{"state", "list only the items in this state; failed includes those that failed in another queue", openapi.Enum(itemStates...)}
+
+	everywhereParam = param{"everywhere", "also search the rest of the tree, up to 20,000 nodes", openapi.Boolean}
 )
 
 var queueItemRoutes = []route{
 	{
 		method: "GET", path: "/v1/queues", summary: "list the queues below /queues, or below a confined caller's grants",
-		id: "listQueues", answer: getQueues, params: []param{queuesFormatParam, staleParam},
+		id: "listQueues", answer: getQueues, params: []param{queuesFormatParam, everywhereParam, staleParam},
 		returns: []response{{http.StatusOK, mediaJSON, queuesJSON{}}, {http.StatusOK, mediaText, ""}},
 	},
 	{
@@ -119,25 +121,31 @@ type queueSummaryJSON struct {
 
 func getQueues(r *request) error {
 	asMetrics, err := r.wantsMetrics()
-	if err := cmp.Or(err, r.queryLevel(), r.expectPage("/", 0, false)); err != nil {
+	everywhere, flagErr := r.flag(everywhereParam.name)
+	if err := cmp.Or(err, flagErr, r.queryLevel(), r.expectPage("/", 0, false)); err != nil {
 		return err
 	}
 	roots, err := r.queueRoots()
 	if err != nil {
 		return err
 	}
+	// Search the whole tree last, so that its limit cannot hide the queues in the usual folders.
+	if everywhere {
+		roots = append(roots, "/")
+	}
 	answer := queuesJSON{Queues: []queueSummaryJSON{}}
 	var paths []string
 	for _, root := range roots {
 		found, complete, err := recipes.FindQueues(r.ctx, r.client, root)
-		if err != nil {
+		if err != nil && (root != "/" || !errors.Is(err, client.ErrNoAuth)) {
 			return err
 		}
-		paths = append(paths, found...)
+		paths = append(paths, slices.DeleteFunc(found, func(path string) bool { return slices.Contains(paths, path) })...)
+		paths = paths[:min(len(paths), queuesListedMax+1)]
 		answer.Partial = answer.Partial || !complete || len(paths) > queuesListedMax
 	}
 	countable := int64(itemsCountedMax)
-	for _, path := range slices.Compact(paths[:min(len(paths), queuesListedMax)]) {
+	for _, path := range paths[:min(len(paths), queuesListedMax)] {
 		summary, err := r.summarizeQueue(path, countable)
 		if err == nil && asMetrics {
 			summary.failed, err = r.countFailed(summary)
@@ -218,7 +226,7 @@ type itemsJSON struct {
 	Items   []listedItemJSON  `json:"items"`             // one page of items for each state
 	Next    map[string]string `json:"next"`              // cursor for each state with more items
 	Partial bool              `json:"partial,omitempty"` // some items are missing because the caller may not read them
-	Actions []string          `json:"actions,omitempty"` // pause or resume, if the caller may request it
+	Actions []string          `json:"actions,omitempty"` // pause or resume, if the caller may request it; pause only for a queue in use
 }
 
 type listedItemJSON struct {

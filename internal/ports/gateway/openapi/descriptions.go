@@ -225,7 +225,7 @@ var fieldDescriptions = map[string]string{
 	"ItemCounts.failed_elsewhere":           "counts the unclaimed items that came here because they failed in another queue. They are also counted in their state, which is not failed",
 	"ItemCounts.oldest_ms":                  "when the oldest ready item was added or retried",
 	"ItemCounts.ready":                      "items that can be claimed",
-	"Items.actions":                         "pause or resume, if the caller may request it",
+	"Items.actions":                         "pause or resume, if the caller may request it; pause only for a queue in use",
 	"Items.counts":                          "the items by state",
 	"Items.items":                           "one page of items for each state",
 	"Items.next":                            "cursor for each state with more items",
