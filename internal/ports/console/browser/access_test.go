@@ -2,6 +2,7 @@ package browser
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
@@ -153,6 +154,35 @@ func TestNodePageSaysWhoHasAccess(t *testing.T) {
 	}
 }
 
+func TestACLChangeAsksBeforeLockingOut(t *testing.T) {
+	t.Parallel()
+	c := connect(t, "other")
+	create(t, c, "/lockout", "")
+	t.Cleanup(func() { must(t, c.Delete(context.WithoutCancel(t.Context()), "/lockout")) })
+	p := open(t, "#/nodes/lockout")
+	p.click("Change")
+	for _, list := range []string{"world:anyone:read", "world:anyone:cdwa", "user:bob:ra,world:anyone:r", "user:bob:rw"} {
+		p.fill("dialog textarea", list)
+		p.until(`!document.querySelector("dialog .critical")`)
+		p.clickOn("dialog .primary")
+		p.shows("This list locks you out.", "add world:anyone:ra", "Not saved yet")
+	}
+	p.fits("lockout")
+	if list, _, err := c.ACL(t.Context(), "/lockout"); list != nil || err != nil {
+		t.Fatalf("saved %v, %v", list, err)
+	}
+	p.fill("dialog textarea", "user:bob:rw\nworld:anyone:all")
+	p.clickOn("dialog .primary")
+	p.until(`!document.querySelector("dialog") && document.body.innerText.includes("world:anyone:cdrwa")`)
+
+	p.click("Change")
+	p.fill("dialog textarea", "world:anyone:r")
+	p.clickOn("dialog .primary")
+	p.clickOn("dialog input[type=checkbox]")
+	p.clickOn("dialog .primary")
+	p.shows("Change access: ")
+}
+
 func TestLogoutEndsCookieAndClearsOtherTabs(t *testing.T) {
 	t.Parallel()
 	in, base := startSecured(t, 1, "/app")
@@ -181,7 +211,15 @@ func TestLogoutEndsCookieAndClearsOtherTabs(t *testing.T) {
 		}
 	}
 	readWithCopy(http.StatusOK)
-	editor.reloads(func() { p.click("Log out") })
+	p.click("Log out")
+	p.shows("This logs out all tabs, and discards 1 unsaved draft.")
+	p.fits("logout")
+	p.click("Cancel")
+	p.until(`!document.querySelector("dialog")`)
+	editor.until(`document.querySelector("textarea").value === "hunter3"`)
+	readWithCopy(http.StatusOK)
+	p.click("Log out")
+	editor.reloads(func() { p.clickOn("dialog .danger") })
 	readWithCopy(http.StatusUnauthorized)
 	editor.shows("Password or token")
 	editor.until(`!document.querySelector("textarea") && !document.body.innerText.includes("hunter")`)

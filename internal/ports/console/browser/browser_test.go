@@ -32,6 +32,7 @@ var (
 	console  string // URL
 	etcd     string // URL of its etcd port
 	httpAddr string // its HTTP port
+	zkAddr   string // its ZooKeeper port
 	browser  context.Context
 	binary   string // path of coxswain
 )
@@ -51,7 +52,7 @@ func run(m *testing.M) (code int, err error) {
 		return 1, err
 	}
 	defer os.RemoveAll(dir)
-	binary = filepath.Join(binaries.Prebuild("cmd/coxswain"), "coxswain")
+	binary = filepath.Join(binaries.Prebuild("cmd/coxswain", "cmd/cox"), "coxswain")
 	defer binaries.Remove()
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
@@ -63,16 +64,17 @@ func run(m *testing.M) (code int, err error) {
 	if err := os.WriteFile(superUser, []byte("root:secret\n"), 0o600); err != nil {
 		return 1, err
 	}
-	addrs, err := ports.Free(2)
+	addrs, err := ports.Free(3)
 	if err != nil {
 		return 1, err
 	}
-	cluster, err := process.StartAt(ctx, binary, dir, places, "--super-user-file", superUser, "--etcd-addr", addrs[0], "--http-addr", addrs[1])
+	cluster, err := process.StartAt(ctx, binary, dir, places, "--super-user-file", superUser, "--etcd-addr", addrs[0], "--http-addr", addrs[1], "--zookeeper-addr", addrs[2])
 	if err != nil {
 		return 1, err
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
 	server, console, etcd, httpAddr = places[0].Client, "http://"+places[0].Admin+"/console/", "http://"+addrs[0], addrs[1]
+	zkAddr = addrs[2]
 	var stop func()
 	if browser, stop, err = launch(ctx, filepath.Join(dir, "profile")); err != nil {
 		return 1, err

@@ -73,6 +73,25 @@ func TestNewConfigKeepsExistingValue(t *testing.T) {
 	wantData(t, c, "/config/late", dsn)
 }
 
+func TestConfigCannotBeNamedLikeAVersion(t *testing.T) {
+	t.Parallel()
+	must(t, errorOf(recipes.NewConfig[int](connect(t, "other"), "pay/limits").Set(t.Context(), 1)))
+	p := open(t, "#/config")
+	p.click("New configuration")
+	p.fill("dialog input", "pay/limits/v-0000000009")
+	p.click("Continue")
+	p.shows("the name v-0000000009 is reserved")
+	p.fits("reserved name")
+	p.visit("#/config/pay/limits/v-0000000009/below?edit=new")
+	p.fill("textarea", "2")
+	p.click("Save")
+	p.shows("the name v-0000000009 is reserved")
+	p.click("Discard")
+	p.visit("#/config/pay/limits")
+	p.shows("Current value, version 1")
+	p.until(`document.querySelectorAll("[aria-label=History] tbody tr").length === 1`)
+}
+
 func TestConfigVersionsAreCompared(t *testing.T) {
 	t.Parallel()
 	c := connect(t, "other")

@@ -8,6 +8,7 @@ require (
 	github.com/chromedp/cdproto v0.162.8
 	github.com/chromedp/chromedp v0.25.0
 	github.com/coxswain-io/coxswain v0.0.0
+	github.com/go-zookeeper/zk v1.0.4
 )
 
 require (

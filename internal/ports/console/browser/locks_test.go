@@ -2,8 +2,10 @@ package browser
 
 import (
 	"bufio"
+	"encoding/base64"
 	"fmt"
 	"io"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +13,7 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+	"github.com/go-zookeeper/zk"
 
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/clients"
@@ -110,6 +113,46 @@ func TestHeldForStartsAtHandover(t *testing.T) {
 			t.Errorf("%s: held since %v, but it was released after %d", page, held, released.UnixMilli())
 		}
 	}
+}
+
+func TestLocksOfZooKeeperAndEtcdClientsAreShown(t *testing.T) {
+	t.Parallel()
+	conn, _, err := zk.Connect([]string{zkAddr}, 30*time.Second, zk.WithLogger(log.New(io.Discard, "", 0)))
+	must(t, err)
+	defer conn.Close()
+	must(t, zk.NewLock(conn, "/foreign/zookeeper", zk.WorldACL(zk.PermAll)).Lock())
+	callEtcd(t, "lease/grant", `{"ID":3054,"TTL":600}`)
+	defer callEtcd(t, "lease/revoke", `{"ID":3054}`)
+	callEtcd(t, "lock/lock", fmt.Sprintf(`{"name":%q,"lease":3054}`, base64.StdEncoding.EncodeToString([]byte("/foreign/etcd"))))
+
+	p := open(t, "#/locks")
+	p.fill("input[type=search]", "/foreign/")
+	p.until(`/foreign.etcd \(in .etcd\)\s+Lock\s+etcd lease 0000000000000bee\s+\d+\ss/.test(document.body.innerText)`)
+	p.until(`/foreign.zookeeper\s+Lock\s+\S.*\s+\d+\ss/.test(document.body.innerText)`)
+	p.fits("foreign locks")
+	p.click("/foreign/etcd (in /etcd)")
+	p.shows("holds", "ends with its lease")
+	p.offers()
+	p.visit("#/locks/foreign/zookeeper")
+	p.shows("holds", "connected to server 1", "Requested")
+	p.offers("End session")
+	p.fits("zookeeper lock")
+	p.touchable()
+	p.click("End session")
+	p.clickOn("dialog .danger")
+	p.until(`!document.querySelector("dialog, tr.holds")`)
+}
+
+func TestEndingAnEndedSessionSaysSo(t *testing.T) {
+	t.Parallel()
+	c := connect(t, "leaving")
+	create(t, c, "/leaving", "", client.Ephemeral())
+	p := open(t, "#/sessions/"+c.Session().ID.String())
+	p.click("End session")
+	p.shows("End this session?")
+	must(t, connect(t, "other").KillSession(t.Context(), c.Session().ID))
+	p.clickOn("dialog .danger")
+	p.shows("This session has already ended.")
 }
 
 func TestDeletingHeldLockWarns(t *testing.T) {

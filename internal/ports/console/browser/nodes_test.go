@@ -205,11 +205,23 @@ func TestACLEditKeepsConcurrentChange(t *testing.T) {
 		p := open(t, "#/nodes/protected")
 		p.shows("Everyone, because logins are not required")
 		p.click("Change")
-		p.fill("dialog textarea", "world:anyone:r")
+		p.fill("dialog textarea", "world:anyone:ra")
 		change()
 		p.clickOn("dialog .primary")
 		p.shows("Nothing was saved, because someone else has made a change")
 	}
+}
+
+func TestBlankNamesAreVisible(t *testing.T) {
+	t.Parallel()
+	c := connect(t, "other")
+	for _, name := range []string{" ", "a ", "a b", "\u3000"} {
+		create(t, c, "/a-blank/"+name, "")
+	}
+	p := open(t, "#/nodes/a-blank/%20")
+	p.until(`[...document.querySelectorAll("[id^='node:/a-blank/'] .name")].map((e) => e.innerText).join() === "␣,a␣,a b,\\u3000"`)
+	p.until(`document.querySelector("h1").innerText === "␣"`)
+	p.fits("blank")
 }
 
 func TestPhoneOffersToCreateFromTheTree(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
@@ -73,6 +75,78 @@ func TestFailedJobIsRetried(t *testing.T) {
 	if job.ID() != id || job.Attempt() != 1 {
 		t.Errorf("got attempt %d of %s, want the first of %s", job.Attempt(), job.ID(), id)
 	}
+}
+
+// failOnce adds a job to a queue and fails it. The queue is deleted when the test ends.
+func failOnce(t *testing.T, c *client.Client, path, message string) (*recipes.Queue, string) {
+	ctx, queue := t.Context(), recipes.NewQueue(c, path)
+	id, err := queue.Put(ctx, []byte("order-9"))
+	must(t, err)
+	t.Cleanup(func() {
+		if _, err := c.DeleteTree(context.WithoutCancel(ctx), path); !errors.Is(err, client.ErrNoNode) {
+			must(t, err)
+		}
+	})
+	job, err := queue.Take(ctx)
+	must(t, err)
+	must(t, job.Fail(ctx, errors.New(message)))
+	return queue, id
+}
+
+// touchable fails unless, on a phone, the buttons in tables are outlined, large and apart.
+func (p *tab) touchable() {
+	p.Helper()
+	p.do(chromedp.EmulateViewport(390, 900))
+	problems := evaluate[[]string](p, `[...document.querySelectorAll("td button")].filter((b) => {
+		const box = b.getBoundingClientRect(), next = b.nextElementSibling?.getBoundingClientRect(), style = getComputedStyle(b);
+		return box.height < 44 || next?.left - box.right < 8 || style.borderTopWidth === "0px" || style.borderTopColor === "rgba(0, 0, 0, 0)";
+	}).map((b) => b.innerText)`)
+	if len(problems) > 0 {
+		p.Errorf("hard to touch: %q", problems)
+	}
+}
+
+// Not parallel: its failed job would be a problem in the other tests' overviews.
+func TestFailedJobOutsideQueuesFolder(t *testing.T) {
+	queue, id := failOnce(t, connect(t, "app"), "/app/jobs", "Traceback:\n  File \"billing/invoices.py\", line 7, in send\nKeyError: 'vat'")
+	must(t, queue.Schedule(t.Context(), "nightly", "0 3 * * *", "Asia/Kolkata", nil))
+	p := open(t, "#/")
+	p.shows("/app/jobs has 1 failed job")
+	p.click("/app/jobs")
+	p.shows("Traceback:\n  File \"billing/invoices.py\", line 7, in send\nKeyError", "03:00:00 GMT+5:30, in ")
+	p.fits("job error")
+	p.until(`document.querySelector(".attempt").offsetWidth > 0.9 * document.querySelector(".items table").offsetWidth`)
+	p.touchable()
+	p.click("Retry")
+	p.shows("Retry this job?")
+	must(t, queue.Requeue(t.Context(), id))
+	p.clickOn("dialog .primary")
+	p.shows("It has already been retried or removed.")
+}
+
+func TestPauseIsOfferedOnlyOnAQueue(t *testing.T) {
+	t.Parallel()
+	c := connect(t, "other")
+	create(t, c, "/ordinary", "data")
+	must(t, errorOf(recipes.NewQueue(c, "folder/inner").Put(t.Context(), nil)))
+	p := open(t, "#/queues")
+	for _, path := range []string{"/ordinary", "/queues/folder", "/queues/newq", "/newq"} {
+		p.visit("#/queues" + path)
+		p.until(fmt.Sprintf(`document.querySelector("h1")?.innerText === %q`, path))
+		p.shows("There are no items or schedules")
+		p.offers()
+	}
+	p.shows("The queue named newq is at /queues/newq.")
+	p.fits("no queue")
+	queue := recipes.NewQueue(c, "newq")
+	must(t, errorOf(queue.Put(t.Context(), nil)))
+	p.click("Pause")
+	p.clickOn("dialog .danger")
+	p.shows("This queue is paused")
+	if _, err := queue.TryTake(t.Context()); !errors.Is(err, recipes.ErrEmpty) {
+		t.Errorf("taking from the paused queue: %v", err)
+	}
+	wantAbsent(t, c, "/newq")
 }
 
 func TestTreeScrollsToNodeBelowLongList(t *testing.T) {

@@ -4,12 +4,13 @@ import {follow, noteContact, noteQuorum, refresh, untilSilent} from "./live.js";
 import {scoped} from "./namespace.js";
 import {address, encodePath, setClock} from "./text.js";
 
-// Problem is an answer that is an error, in the words of the service.
+// Problem is an error response, or status 0 for none. uncertain means that a write may have been applied.
 export class Problem extends Error {
-	constructor(status, {detail, title, code}) {
+	constructor(status, {detail, title, code}, method = "GET") {
 		super(detail || title || `The server returned status ${status}.`);
 		this.status = status;
 		this.code = code;
+		this.uncertain = method !== "GET" && (status === 0 || status >= 500);
 	}
 }
 
@@ -43,7 +44,7 @@ export async function exchange(url, {method = "GET", signal, ...options} = {}) {
 		if (!limit.aborted) noteContact(false);
 		throw new Problem(0, {title: method === "GET"
 			? "Cannot reach the server. Check that it is running and that you are connected."
-			: "The server did not respond. The request may still take effect."});
+			: "The server did not respond. The request may still take effect."}, method);
 	}
 }
 
@@ -103,7 +104,7 @@ export async function call(method, resource, {path = "", query, body, headers: m
 		const isJSON = /json/.test(answer.headers.get("Content-Type"));
 		if (answer.ok && raw) return text;
 		if (answer.ok) return isJSON && text ? JSON.parse(text) : null;
-		const problem = new Problem(answer.status, isJSON ? JSON.parse(text) : {detail: text.trim()});
+		const problem = new Problem(answer.status, isJSON ? JSON.parse(text) : {detail: text.trim()}, method);
 		if (problem.code === "StaleToken" && first) {
 			token = undefined; // the server has restarted
 			continue;
@@ -121,6 +122,11 @@ export const get = (resource, options = {}) =>
 // ignoring returns a catch handler that turns errors with the given codes into undefined.
 export const ignoring = (...codes) => (error) => {
 	if (!codes.includes(error.code)) throw error;
+};
+
+// rewording returns a catch handler that replaces the message of errors with the given codes.
+export const rewording = (message, ...codes) => (error) => {
+	throw codes.includes(error.code) ? new Error(message) : error;
 };
 
 /**

@@ -7,8 +7,9 @@ import {draftNotes} from "./drafts.js";
 import {editor} from "./editor.js";
 import {hexOf, indentJSON, textOf} from "./formats.js";
 import {follow, refresh} from "./live.js";
+import {namespacesNote} from "./namespace.js";
 import {readSubtree} from "./subtree.js";
-import {address, join, parentOf, plainLines, since, user} from "./text.js";
+import {address, join, parentOf, plainLines, since, user, userLines} from "./text.js";
 
 /**
  * @typedef {{version: number, zxid: string, time_ms: number, by?: string, user?: string, comment?: string, error?: string}} Version
@@ -43,7 +44,8 @@ export function configs(main, route, signal) {
 	if (route.path !== "/") return config(main, pathOf(route.path.slice(1)), route.query, signal);
 	const list = h("div", null, h("p", {class: "muted"}, "Reading…"));
 	const actions = h("div", {class: "actions"});
-	main.append(h("div", {class: "title"}, h("h1", null, "Configuration"), actions), list);
+	main.append(h("div", {class: "title"}, h("h1", null, "Configuration"), actions), list,
+		remark("Configurations outside /config are not listed. Their nodes link to them."), namespacesNote("configurations"));
 	const load = async () => {
 		const found = await readSubtree(root, signal);
 		const folders = [root, ...(await readRoots(signal)).filter((/** @type {string} */ path) => path.startsWith(root + "/"))];
@@ -61,7 +63,7 @@ export function configs(main, route, signal) {
 		patch(list, found.note, paths.length
 			? table("Configurations", [["Name"], ["Versions kept", "number"]], paths.map((path) => ({
 				key: path, cells: [h("a", {href: configAddress(path)}, user(nameOf(path))), String(versions.get(path)?.length ?? none)]})))
-			: !found.note && remark("There are no configurations."));
+			: !found.note && remark("There are no configurations below /config."));
 	});
 }
 
@@ -72,7 +74,7 @@ const isVersion = (path) => /\/v-\d{10,}$/.test(path);
 async function create(folder) {
 	let path = "";
 	const done = await ask({
-		title: "New configuration", action: "Continue",
+		title: "New configuration", action: "Continue", disposable: true,
 		body: h("label", null, "Name, or a path that starts with a slash",
 			h("input", {name: "name", value: nameOf(folder + "/"), required: true, autofocus: true, autocomplete: "off", spellcheck: "false"})),
 		act: async (form) => {
@@ -80,6 +82,7 @@ async function create(folder) {
 			const {refused} = await permissions(path);
 			const reason = refused.create_child ?? (await readStat(path).catch(ignoring("NoNode")) ? refused.set : refused.create);
 			if (reason) throw new Error(`You cannot create this configuration: ${reason}.`);
+			await check(path, "null"); // the server rejects reserved names
 		},
 	});
 	if (done) location.hash = configAddress(path, "?edit=new");
@@ -141,8 +144,7 @@ async function readConfig(path, signal) {
 	const text = node ? format(node.data) : "", zxid = text ? node.stat.mzxid : undefined;
 	const current = zxid && (versions.find((v) => v.zxid === zxid) ?? versions[0]); // the two reads may differ
 	const base = {data: new TextEncoder().encode(text), czxid: node?.stat.czxid, zxid, version: current?.version ?? 0, timeMS: current?.time_ms ?? Date.now()};
-	const mayHaveSchema = node?.stat.num_children > versions.filter((v) => v.by).length;
-	return {versions, current, text, base, writable: await mayWrite(path, Boolean(node), versions, signal), ...mayHaveSchema && await readSchema(path, signal)};
+	return {versions, current, text, base, writable: await mayWrite(path, Boolean(node), versions, signal), ...await readSchema(path, signal)};
 }
 
 /**
@@ -161,6 +163,9 @@ const rejectionOf = (request) => request.then(() => undefined, (/** @type {Probl
 	if (error.code !== "Invalid") throw error;
 	return error.message.replace(/^.*?: invalid value: /, "");
 });
+
+/** @type {(path: string, body: string | Uint8Array, signal?: AbortSignal) => Promise<string | undefined>} It saves nothing. */
+const check = (path, body, signal) => rejectionOf(call("PUT", resource(path), {query: {check: true}, body, signal, writes: false}));
 
 /**
  * Compares the version that query selects with another, by default the latest with its predecessor.
@@ -227,8 +232,7 @@ function config(main, path, query, signal) {
 			noun: "configuration", path, base: c.base, form: "json", reviewed: true,
 			latest: () => readConfig(path, signal).then(({base}) => base),
 			store: (/** @type {Uint8Array} */ body, /** @type {{zxid?: string}} */ base, /** @type {string} */ comment) => write("PUT", path, base.zxid, {query: {comment}, body}),
-			check: c.schema && ((/** @type {Uint8Array} */ body, /** @type {AbortSignal} */ signal) =>
-				rejectionOf(call("PUT", resource(path), {query: {check: true}, body, signal, writes: false}))),
+			check: c.schema && ((/** @type {Uint8Array} */ body, /** @type {AbortSignal} */ signal) => check(path, body, signal)),
 			end: () => {
 				closeEditor();
 				showLatest();
@@ -261,7 +265,7 @@ function config(main, path, query, signal) {
 		c.versions.length > 0 && [h("h2", null, "History"),
 			table("History", [["Version"], ["Saved"], ["User"], ["Comment"], ["Action", "number action"]], c.versions.map((v) => ({key: v.zxid + v.version, cells: [
 				h("a", {href: configAddress(path, "?version=" + v.version)}, "Version " + v.version), since(v.time_ms, " ago"),
-				v.user ? user(v.user) : none, v.comment ? user(v.comment) : "",
+				v.user ? user(v.user) : none, v.comment ? userLines(v.comment) : "",
 				c.writable && v !== c.current && !v.error ? action("Roll back", async () => await rollBack(path, c, v) && showLatest(), {class: "inline"}) : ""]})))]);
 	};
 	follow(signal, load, show);

@@ -1,4 +1,5 @@
 // Elements are made here and nowhere else. Text of users goes into text nodes and attributes only, never through a parser of HTML.
+import {markUnsaved} from "./unsaved.js";
 
 // h returns an element. Attributes that are null, undefined or false are left out; those that begin with "on" are handlers.
 export function h(tag, attributes, ...children) {
@@ -61,14 +62,17 @@ function patchNode(old, fresh) {
 // none is in the cells of a table that have no value.
 export const none = "–";
 
-// table returns a table whose rows become cards on a narrow screen. A column is [name, class]; a row is {key, cells}. Roles are explicit,
-// because browsers drop those of tables that are displayed as something else.
+// table returns a table whose rows become cards on a narrow screen. A column is [name, class]. A row
+// is {key, cells, style, detail}, where detail is shown below the cells at full width. Roles are
+// explicit, because browsers drop those of tables that are displayed as something else.
 export function table(label, columns, rows) {
 	const nothing = (content) => content === none || content === "";
 	const cell = (content, i) => h("td", {role: "cell", class: [columns[i][1], nothing(content) && "nothing"].filter(Boolean).join(" ") || null, "data-label": columns[i][0]}, content);
 	return h("table", {role: "table", "aria-label": label},
 		h("thead", {role: "rowgroup"}, h("tr", {role: "row"}, columns.map(([name, style]) => h("th", {role: "columnheader", scope: "col", class: style}, name)))),
-		h("tbody", {role: "rowgroup"}, rows.map(({key, cells, style}) => h("tr", {role: "row", "data-key": key, class: style}, cells.map(cell)))));
+		h("tbody", {role: "rowgroup"}, rows.map(({key, cells, style, detail}) => [
+			h("tr", {role: "row", "data-key": key, class: style}, cells.map(cell)),
+			detail && h("tr", {role: "row", "data-key": key + "/detail", class: "detail"}, h("td", {role: "cell", colspan: columns.length}, detail))])));
 }
 
 // failure shows an error, if there is one.
@@ -93,7 +97,7 @@ export function action(label, start, attributes = {}) {
 		try {
 			await start();
 		} catch (error) {
-			await ask({title: label + " failed", body: failure(error), dismiss: "Close"});
+			await ask({title: label, body: failure(error), dismiss: "Close"});
 		} finally {
 			acting = false;
 		}
@@ -106,37 +110,66 @@ const conflicts = ["Mismatch", "BadVersion", "HoldLost"];
 
 /**
  * Opens a dialog, and returns whether it was confirmed. If act fails, the dialog stays and shows why.
- * @param {{title: string, body: unknown, action?: string, act?: (fields: FormData) => unknown, danger?: boolean, dismiss?: string}} options
+ * It cannot be dismissed while act runs, because a request cannot be recalled. Once the user has
+ * typed in it, only its buttons close it, unless it is disposable.
+ * @param {{title: string, body: unknown, action?: string, act?: (fields: FormData) => unknown, danger?: boolean, dismiss?: string,
+ *   disposable?: boolean}} options
  * @returns {Promise<boolean>}
  */
-export function ask({title, body, action, act, danger, dismiss = "Cancel"}) {
+export function ask({title, body, action, act, danger, dismiss = "Cancel", disposable}) {
 	const problem = h("p", {class: "error", role: "alert", hidden: true});
+	const progress = h("span", {class: "muted", role: "status"});
+	const cancel = h("button", {type: "button", onclick: () => dialog.close()}, dismiss);
 	// The second half of a double click must not confirm what the first half has revealed.
 	const confirm = h("button", {class: danger ? "danger" : "primary", onclick: (event) => event.detail < 2}, action);
 	const form = h("form", {method: "dialog"}, h("h2", {id: "question"}, title), body, problem,
-		h("div", {class: "actions"}, h("button", {type: "button", onclick: () => dialog.close()}, dismiss), action && confirm));
+		h("div", {class: "actions"}, progress, cancel, action && confirm));
 	const dialog = h("dialog", {"aria-labelledby": "question"}, form);
+	let typed = false, done = false, uncertain = false;
+	const setWaiting = (waiting) => {
+		confirm.disabled = cancel.disabled = waiting;
+		progress.textContent = waiting ? "Waiting for the server…" : "";
+		dialog.setAttribute("closedby", waiting || typed ? "none" : "closerequest");
+	};
+	dialog.oncancel = () => dialog.getAttribute("closedby") !== "none"; // for browsers without closedby
+	form.oninput = ({target}) => {
+		if (disposable || target.type === "checkbox") return;
+		typed = true;
+		markUnsaved(dialog, true);
+		setWaiting(confirm.disabled);
+	};
+	const describe = (error) => {
+		if (uncertain && !error.uncertain) return `Your earlier attempt may have succeeded. Close this dialog and check. ${error.message}`;
+		return conflicts.includes(error.code) ? "Nothing was saved, because someone else has made a change. Cancel, and review it." : error.message;
+	};
+	form.onsubmit = async (event) => {
+		event.preventDefault();
+		const focused = document.activeElement; // disabling a button blurs it
+		problem.hidden = true;
+		setWaiting(true);
+		try {
+			await act(new FormData(form));
+			done = true;
+			return dialog.close();
+		} catch (error) {
+			uncertain ||= error.uncertain;
+			if (uncertain) cancel.textContent = "Close";
+			problem.textContent = describe(error);
+			problem.hidden = false;
+		}
+		setWaiting(false);
+		focused.focus();
+	};
+	document.body.append(dialog);
+	dialog.showModal();
 	return new Promise((resolve) => {
-		let done = false;
-		form.onsubmit = async (event) => {
-			event.preventDefault();
-			confirm.disabled = true;
-			try {
-				await act(new FormData(form));
-				done = true;
-				dialog.close();
-			} catch (error) {
-				problem.textContent = conflicts.includes(error.code)
-					? "Nothing was saved, because someone else has made a change. Cancel, and review it." : error.message;
-				problem.hidden = false;
-			}
-			confirm.disabled = false;
-		};
 		dialog.onclose = () => {
+			markUnsaved(dialog, false);
 			dialog.remove();
 			resolve(done);
 		};
-		document.body.append(dialog);
-		dialog.showModal();
 	});
 }
+
+// closeDialogs closes the dialogs that Escape would close.
+export const closeDialogs = () => document.querySelectorAll("dialog:not([closedby=none])").forEach((dialog) => dialog.close());

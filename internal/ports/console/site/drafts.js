@@ -3,17 +3,24 @@
 import {h} from "./dom.js";
 import {refresh} from "./live.js";
 import {plainLines} from "./text.js";
+import {markUnsaved} from "./unsaved.js";
 
 /**
  * @typedef {{data: Uint8Array, czxid?: string, zxid?: string, version: number, timeMS: number}} Revision
  *   czxid identifies the node, and is absent if the node does not exist yet
- * @typedef {{noun: string, path: string, base: Revision, form: string, text: string, comment: string}} Draft
+ * @typedef {{noun: string, path: string, base: Revision, form: string, text: string, comment: string,
+ *   unconfirmed: string[]}} Draft unconfirmed lists the values that were sent without a definite response
  */
 
 /** @type {Set<Draft>} */
-export const drafts = new Set();
+const drafts = new Set();
 
-addEventListener("beforeunload", (event) => { if (drafts.size) event.preventDefault(); });
+/** @type {(draft: Draft, keep: boolean) => void} */
+export function keepDraft(draft, keep) {
+	if (keep) drafts.add(draft);
+	else drafts.delete(draft);
+	markUnsaved(draft, keep);
+}
 
 /** @type {(noun: string, path: string) => Draft[]} */
 const draftsAt = (noun, path) => [...drafts].filter((d) => d.noun === noun && d.path === path);
@@ -32,7 +39,7 @@ export function draftNotes(noun, path, czxid) {
 	const current = findDraft(noun, path, czxid);
 	return draftsAt(noun, path).map((draft) => {
 		const discard = () => {
-			drafts.delete(draft);
+			keepDraft(draft, false);
 			refresh();
 		};
 		return h("div", {class: "warning note"},

@@ -1,7 +1,7 @@
 import {diff} from "./diff.js";
 import {announce, h, patch, remark} from "./dom.js";
-import {drafts, findDraft} from "./drafts.js";
-import {editable, forms, indentJSON, isJSON, textOf} from "./formats.js";
+import {findDraft, keepDraft} from "./drafts.js";
+import {editable, forms, hexOf, indentJSON, isJSON, textOf} from "./formats.js";
 import {bytes, plainLines, since} from "./text.js";
 
 const indentedMax = 1 << 18; // bytes: editors of browsers are slow with many lines
@@ -15,18 +15,20 @@ const checkDelayMS = 300; // after the last keystroke
 export function editor({noun, path, base, form, bytesMax = Infinity, reviewed = false, latest, store, check, end}) {
 	if (form === "json" && base.data.length > indentedMax) form = "text";
 	if (form !== "hex" && !editable(textOf(base.data))) form = "hex";
-	const draft = findDraft(noun, path, base.czxid) ?? {noun, path, form, base, text: forms[form].read(base.data), comment: ""};
+	const resumed = findDraft(noun, path, base.czxid);
+	const draft = resumed ?? {noun, path, form, base, text: forms[form].read(base.data), comment: "", unconfirmed: []};
 	base = draft.base;
 	const original = base.data;
 	const shown = (data) => [forms[draft.form], forms.text, forms.hex].find((f) => f.fits(data)).read(data).replaceAll("\r\n", "\n");
 	const conflicted = () => base !== draft.base;
 	const text = h("textarea", {spellcheck: "false", "aria-label": "Your data as " + forms[draft.form].name, dir: draft.form === "text" ? "auto" : "ltr"});
 	text.value = draft.text;
-	const initial = shown(original), untouched = () => text.value === initial;
+	const initial = shown(original), untouched = () => text.value === initial && !draft.unconfirmed.length;
 	const yours = h("h3", {hidden: true}, "Yours");
-	const message = h("div", {role: "alert"}, drafts.has(draft) && remark("This is your unsaved draft.")), theirs = h("div", {class: "theirs", hidden: true});
+	const message = h("div", {role: "alert"}, resumed && remark("This is your unsaved draft.")), theirs = h("div", {class: "theirs", hidden: true});
 	// After a conflict, neither a double click nor a repeated Ctrl+Enter may replace the other version.
 	const save = h("button", {class: "primary", onclick: (event) => event.detail > 1 && conflicted() || submit()}, "Save");
+	const discard = h("button", {onclick: finish}, "Discard");
 	const hint = h("span", null, " · Ctrl+Enter saves");
 	const columns = h("div", {class: "versions"}, h("div", null, yours, text), theirs);
 	const preview = h("div"), comment = h("input", {name: "comment", autocomplete: "off", value: draft.comment});
@@ -51,18 +53,17 @@ export function editor({noun, path, base, form, bytesMax = Infinity, reviewed = 
 	}
 	text.oninput = comment.oninput = () => {
 		Object.assign(draft, {text: text.value, comment: comment.value});
-		if (untouched() && !comment.value) drafts.delete(draft);
-		else drafts.add(draft);
+		keepDraft(draft, !untouched() || Boolean(comment.value));
 		showChanges();
 	};
 	showChanges();
 	text.onkeydown = comment.onkeydown = (event) => {
 		if (event.key === "Enter" && (event.ctrlKey || event.metaKey) && !conflicted()) submit();
-		if (event.key === "Escape" && untouched()) finish();
+		if (event.key === "Escape" && untouched() && !comment.value && !discard.disabled) finish();
 	};
 
 	function finish() {
-		drafts.delete(draft);
+		keepDraft(draft, false);
 		end();
 	}
 
@@ -85,28 +86,44 @@ export function editor({noun, path, base, form, bytesMax = Infinity, reviewed = 
 			return complain((draft.form === "json" ? "This is not valid JSON: " : "") + error.message);
 		}
 		if (data.length > bytesMax) return complain(`The data is ${bytes(data.length)}; the limit is ${bytes(bytesMax)}.`);
-		save.disabled = true;
+		setWaiting(true);
 		try {
-			await store(data, base, comment.value);
+			const conflict = await write(data);
+			if (conflict) return showTheirs(conflict);
 			announce("Saved");
-			return finish();
+			finish();
 		} catch (error) {
-			if (["Mismatch", "NodeExists"].includes(error.code)) await showTheirs();
-			else if (error.code === "Invalid" && verdict.hasChildNodes()) complain("Not saved: the value does not match the schema.");
-			else complain(describe(error));
+			if (error.uncertain) draft.unconfirmed.push(comparable(data));
+			complain(describe(error));
 		} finally {
-			save.disabled = false;
+			setWaiting(false);
 		}
 	}
 
-	// showTheirs shows what somebody else has saved, and how it differs from what was edited.
-	async function showTheirs() {
-		let found;
+	// A request cannot be recalled, and text typed meanwhile would be lost.
+	function setWaiting(waiting) {
+		save.disabled = discard.disabled = text.readOnly = comment.readOnly = waiting;
+	}
+
+	const comparable = (data) => (reviewed ? indentJSON(textOf(data)) : hexOf(data)); // the server reformats a configuration
+
+	// write stores data, or returns the revision that conflicts with it. An earlier save whose response
+	// was lost is not a conflict.
+	async function write(data) {
 		try {
-			found = await latest();
+			await store(data, base, comment.value);
+			return undefined;
 		} catch (error) {
-			return complain(describe(error));
+			if (!["Mismatch", "NodeExists"].includes(error.code)) throw error;
 		}
+		const found = await latest(), value = comparable(found.data);
+		if (found.zxid === base.zxid || !draft.unconfirmed.includes(value)) return found;
+		base = draft.base = found;
+		return value === comparable(data) ? undefined : write(data);
+	}
+
+	// showTheirs shows what somebody else has saved, and how it differs from what was edited.
+	function showTheirs(found) {
 		const {data, czxid, version, timeMS} = found;
 		patch(message, h("div", {class: "critical note"}, h("strong", null, `Not saved: this ${noun} was changed while you edited it.`),
 			h("p", null, draft.base.czxid && czxid !== draft.base.czxid ? (czxid ? "It was deleted and created again. " : "It was deleted. ") : "",
@@ -122,11 +139,14 @@ export function editor({noun, path, base, form, bytesMax = Infinity, reviewed = 
 		text.focus();
 	}
 
-	const describe = (error) => (error.code === "NoNode" ? `This ${noun} was deleted. Copy your text if you need it.` : error.message);
+	function describe(error) {
+		if (error.code === "Invalid" && verdict.hasChildNodes()) return "Not saved: the value does not match the schema.";
+		return error.code === "NoNode" ? `This ${noun} was deleted. Copy your text if you need it.` : error.message;
+	}
 
 	return {
 		focus: () => text.focus(),
 		element: h("section", {"aria-label": "Editor", class: "editor"}, message, columns, verdict, preview, reviewed && h("label", null, "Comment", comment),
-			h("div", {class: "actions"}, save, h("button", {onclick: finish}, "Discard"), h("span", {class: "muted"}, forms[draft.form].name, hint))),
+			h("div", {class: "actions"}, save, discard, h("span", {class: "muted"}, forms[draft.form].name, hint))),
 	};
 }

@@ -4,7 +4,7 @@ import {get} from "./api.js";
 import {h, table} from "./dom.js";
 import {selectedNamespace} from "./namespace.js";
 import {listServices} from "./services.js";
-import {address, bytes, count, nodeLink, user} from "./text.js";
+import {address, bytes, count, nodeLink, user, userLines} from "./text.js";
 
 /**
  * @typedef {{key: string, severity: "critical" | "warning", what: unknown, detail: unknown}} Finding
@@ -63,7 +63,7 @@ export function serviceFindings({name, namespace, instances}) {
 	return [{
 		key: `service ${namespace}/${name}`, severity: failing.length === instances.length ? "critical" : "warning",
 		what: ["Service ", h("a", {href}, user(name)), elsewhere && " in " + namespace, `: ${failing.length} of ${instances.length} failing`],
-		detail: user(failing.find((i) => i.note)?.note ?? ""),
+		detail: userLines(failing.find((i) => i.note)?.note ?? ""),
 	}];
 }
 

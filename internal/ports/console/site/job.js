@@ -1,10 +1,10 @@
 // @ts-check
 // The page of one job, which may have left its queue.
-import {call, get} from "./api.js";
+import {call, get, rewording} from "./api.js";
 import {action, ask, failure, h, patch, remark} from "./dom.js";
 import {fromBase64, hexOf, indentJSON, isJSON} from "./formats.js";
 import {follow} from "./live.js";
-import {address, count, plain, plainLines, since, user} from "./text.js";
+import {address, count, plain, plainLines, since, user, userLines} from "./text.js";
 
 /**
  * @typedef {{text?: string, base64?: string}} Value
@@ -19,9 +19,11 @@ export const resource = (queue, ...names) => ["queues", queue, ...names].map(enc
 /** @type {(queue: string, id: string) => string} */
 export const jobAddress = (queue, id) => address("queues", queue, "?" + new URLSearchParams({job: id}));
 
+export const jobLeft = rewording("This job has already left the queue.", "NoNode");
+
 /** @type {(job: {errors?: Failure[]}) => unknown} */
 export const errorList = ({errors}) => errors?.toReversed().map(({attempt, time_ms, error}) =>
-	h("div", {class: "muted"}, `Attempt ${attempt}, `, since(time_ms, " ago"), ": ", user(error, {class: "path"})));
+	h("div", {class: "attempt"}, h("div", {class: "muted"}, `Attempt ${attempt}, `, since(time_ms, " ago")), h("div", {class: "path"}, userLines(error))));
 
 /**
  * @param {HTMLElement} main
@@ -68,5 +70,5 @@ function valueSection(title, value) {
 const abort = (queue, {id}) => ask({
 	title: "Abort this job?", action: "Abort job", dismiss: "Keep job", danger: true,
 	body: [h("p", {class: "path"}, user(id)), h("p", null, "It is removed from the queue and cannot be restored. If it is running, its handler is told to stop.")],
-	act: () => call("POST", resource(queue, "abort"), {body: JSON.stringify({id})}),
+	act: () => call("POST", resource(queue, "abort"), {body: JSON.stringify({id})}).catch(jobLeft),
 });

@@ -178,8 +178,8 @@ function lock(main, path, signal) {
 	const view = h("div", null, remark("Reading…"));
 	main.append(h("p", null, h("a", {href: "#/locks"}, "Locks")), h("h1", {class: "path"}, user(lockName(path))), view);
 	document.title = plain(lockName(path)) + " · coxswain";
-	resolveShortName("locks", path, signal);
 	const load = async () => {
+		await resolveShortName("locks", path, signal); // on every load, because the lock may not exist yet
 		const [e] = (await readExplanations(path, {}, signal)).explanations;
 		const deadlocks = e.claims.some((c) => !c.holds) && await readLocks(signal, path).then(
 			(found) => found.deadlocks.map(deadlock), (error) => remark("Deadlocks were not checked: " + error.message));
@@ -192,12 +192,12 @@ function lock(main, path, signal) {
 export function claims(e) {
 	if (e.purpose === "absent") return h("p", {class: "muted"}, "This node does not exist, so it has no holders or waiters.");
 	if (!e.claims.length) return h("p", {class: "muted"}, "No holders or waiters.");
-	return table("Holders and waiters", [["State"], ["Client"], ["For", "number"], ["Session"], ["Label"], ["Fence", "number"], ["Node"], ["Action", "number action"]], e.claims.map((c) => ({
+	return table("Holders and waiters", [["State"], ["Client"], ["For", "number"], ["Requested", "number"], ["Session"], ["Label"], ["Fence", "number"], ["Node"], ["Action", "number action"]], e.claims.map((c) => ({
 		key: c.path, style: c.holds ? "holds" : "", cells: [
 			h("span", {class: c.holds ? "strong" : "muted"}, c.holds ? {election: "leads", members: "member"}[e.purpose] ?? "holds" : "waits", c.permits ? ` (${count(c.permits, "permit")})` : c.shared && e.purpose === "lock" ? " (shared)" : ""),
-			client(c), c.holds ? heldFor(c) : since(c.since_ms), alive(c), label(c), String(c.fence),
+			client(c), c.holds ? heldFor(c) : since(c.since_ms), since(c.since_ms, " ago"), alive(c), label(c), String(c.fence),
 			nodeLink(c.path, displayName(parentOf(c.path), nameOf(c.path))),
-			isEndable(c) && endButton(c.session, "quiet")],
+			isEndable(c) && endButton(c.session, "danger")],
 	})));
 }
 

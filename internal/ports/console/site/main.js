@@ -1,7 +1,7 @@
 // The address of a page is in the fragment of the URL: #/nodes/app/db?as=hex. So links can be shared, and no server's log has them.
 import {get, watchServer} from "./api.js";
 import {configs} from "./configs.js";
-import {h, patch} from "./dom.js";
+import {closeDialogs, h, patch} from "./dom.js";
 import {follow, refresh} from "./live.js";
 import {forget, hasLogin, logIn, logOut} from "./login.js";
 import {locks} from "./locks.js";
@@ -33,7 +33,7 @@ function parse(hash) {
 
 function navigate() {
 	const route = parse(location.hash);
-	document.querySelectorAll("dialog").forEach((dialog) => dialog.close());
+	closeDialogs();
 	if (shown?.page === route.page && shown.go) {
 		shown.go(route);
 		return;
@@ -60,15 +60,18 @@ async function readUser() {
 	const query = {namespace: ""};
 	const who = await get("whoami", {query});
 	const listed = (await get("namespaces", {query})).namespaces ?? [];
-	return {who, loggedIn: Boolean(who.user) && await hasLogin(), names: [...new Set([...listed.map((n) => n.name), ...who.namespaces ?? []])]};
+	const names = [...new Set([...listed.map((n) => n.name), ...who.namespaces ?? []])];
+	// Only a new login may select a namespace, so that the view never changes while it is in use.
+	const roots = who.user && !lastUser ? (await get("roots", {query})).roots : [];
+	return {who, loggedIn: Boolean(who.user) && await hasLogin(), names, roots};
 }
 
 // showUser shows who is logged in, and how to change that.
-function showUser({who, loggedIn, names} = {who: {}, names: []}) {
+function showUser({who, loggedIn, names, roots} = {who: {}, names: [], roots: []}) {
 	if (who.user && lastUser && who.user !== lastUser) return forget();
 	lastUser = who.user ?? lastUser;
+	if (selectDefault(names, roots)) return restart();
 	if (who.user && asked) return restart(); // another tab has logged in
-	if (!who.administrator && selectDefault(names)) return restart();
 	document.body.dataset.user = who.user ?? "";
 	document.body.classList.toggle("administers", Boolean(who.administrator));
 	document.body.classList.toggle("open", who.login_required === false);

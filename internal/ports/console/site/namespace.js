@@ -18,15 +18,21 @@ export function scoped(query) {
 }
 
 /**
- * Selects a member's first namespace unless the URL has a selection.
- * @param {string[]} names
+ * Selects the namespace that contains all that the user may read, unless the URL has a selection or
+ * a path, whose meaning would change.
+ * @param {string[]} names the user's namespaces
+ * @param {string[]} roots the top nodes that the user may read
  * @returns {boolean} whether the selection changed
  */
-export function selectDefault(names) {
-	if (selectedNamespace() !== null || !names.length) return false;
-	history.replaceState(null, "", `?namespace=${names[0]}${location.hash}`);
+export function selectDefault(names, roots) {
+	const only = roots.length > 0 && names.find((name) => roots.every((root) => (root + "/").startsWith(`/namespaces/${name}/`)));
+	if (!only || selectedNamespace() !== null || location.hash.split("/")[2]) return false;
+	history.replaceState(null, "", `?namespace=${only}${location.hash}`);
 	return true;
 }
+
+/** @type {(things: string) => HTMLElement} The note is visible only while the menu says "Whole cluster". */
+export const namespacesNote = (things) => h("p", {class: "muted for-whole-cluster"}, `To list a namespace's ${things}, select it at the top of the page.`);
 
 /**
  * @param {string[]} names
@@ -39,6 +45,7 @@ export function namespaceMenu(names) {
 	const onchange = ({target}) => {
 		const page = location.hash.split("/").slice(0, 2).join("/"); // paths do not carry over
 		location.assign(`?namespace=${encodeURIComponent(target.value)}${page}`);
+		target.value = selected; // the user may stay to keep a draft
 	};
 	return choices.length > 1 && h("select", {"aria-label": "Namespace", onchange},
 		choices.map((name) => h("option", {value: name, selected: name === selected}, name || "Whole cluster")));

@@ -4,8 +4,9 @@ import {announce, h, none, patch, remark, table} from "./dom.js";
 import {limitFindings, namespaceTable, quotaFindings, readServices, serviceFindings} from "./findings.js";
 import {follow, freshness, pauseUsualMaxMS} from "./live.js";
 import {client, contended, deadlockTitle, deadlockWaits, heldFor, lockLink, readLocks, stallMS} from "./locks.js";
-import {queueFindings} from "./queues.js";
-import {bytes, count, sentence, since, user} from "./text.js";
+import {selectedNamespace} from "./namespace.js";
+import {queueFindings, readQueues} from "./queues.js";
+import {age, bytes, count, sentence, since, user} from "./text.js";
 
 // Codes of problems for which requests of clients fail.
 const critical = ["no-quorum", "disk-stalled", "commits-stalled", "disk-full", "memory-full", "writes-refused", "audit-log-failing",
@@ -14,12 +15,22 @@ const critical = ["no-quorum", "disk-stalled", "commits-stalled", "disk-full", "
 const problemsShown = 20, locksShown = 5;
 const unavailable = "Server unavailable";
 
+// A problem that the server notices while responding begins at that moment, in every response. Its
+// duration is unknown, and so is omitted. The margin covers the difference between the clocks.
+const durationMinMS = 3000;
+
+async function readCluster(signal) {
+	const cluster = await get("cluster", {signal});
+	for (const p of cluster.problems) if (age(Date.parse(p.since)) >= durationMinMS) p.sinceMS = Date.parse(p.since);
+	return cluster;
+}
+
 // The overview's sources load independently, so that cluster problems show without a quorum.
 const sources = {
-	cluster: (signal) => get("cluster", {signal}),
+	cluster: readCluster,
 	locks: readLocks,
 	services: readServices,
-	queues: (signal) => get("queues", {signal}).then(({queues, partial}) => ({queues, partial: partial || queues.some((q) => !q.counts)})),
+	queues: (signal) => readQueues(signal).then(({queues, partial}) => ({queues, partial: partial || queues.some((q) => !q.counts)})),
 	quotas: (signal) => get("usage", {signal}),
 	namespaces: (signal) => get("namespaces", {signal}),
 };
@@ -43,7 +54,8 @@ export function overview(main, _, signal) {
 		const loading = confirming || names.some((name) => !(name in errors));
 		const unchecked = names.filter((name) => errors[name] || data[name]?.partial);
 		const error = errors.cluster ?? errors.namespaces;
-		let verdict = unchecked.length ? "No problems found" : "All is well";
+		const scope = selectedNamespace() ? " in " + selectedNamespace() : "";
+		let verdict = (unchecked.length ? "No problems found" : "All is well") + scope;
 		if (data.cluster?.servers?.some((s) => s.report?.open_to_all)) verdict = "Logins are not required";
 		if (data.cluster?.notices?.some((p) => ["quota-reached", "allowance-exceeded"].includes(p.code))) verdict = "Some clients have reached a limit";
 		if (loading || error || freshness() !== "current") verdict = "Overview";
@@ -52,7 +64,8 @@ export function overview(main, _, signal) {
 			[error && h("p", {class: "error", role: "alert"}, error.message), problemList(found),
 				found.length > problemsShown && remark(`Only the first ${problemsShown} problems are shown.`),
 				loading && h("p", {class: "muted"}, "Reading…"),
-				unchecked.length > 0 && h("p", {class: "muted"}, `Not fully checked: ${unchecked.join(", ")}.`)],
+				unchecked.length > 0 ? remark(`Not fully checked: ${unchecked.join(", ")}.`)
+					: !loading && remark(`Checked: the servers, and the locks, services, queues and quotas${scope}.`)],
 			data.locks && longestWaits(data.locks), data.quotas && trafficCharts(data.quotas.traffic),
 			data.namespaces && namespaceTable(data.namespaces.namespaces), data.cluster && describe(data.cluster),
 		].map((part) => h("div", null, part)));
@@ -76,7 +89,7 @@ const findings = ({cluster, locks, services, queues, quotas, namespaces}) => [
 	withoutEffects(cluster?.problems ?? []).map((p, i, all) => ({
 		key: p.code + p.server + p.what, severity: critical.includes(p.code) ? "critical" : "warning",
 		precedesCritical: all.slice(i + 1).some((later) => critical.includes(later.code)),
-		what: sentence(attributed(p)), sinceMS: Date.parse(p.since), detail: sentence(p.do)})),
+		what: sentence(attributed(p)), sinceMS: p.sinceMS, detail: sentence(p.do)})),
 	locks?.deadlocks?.map(({circle}) => ({key: circle[0].path, severity: "critical", what: deadlockTitle(circle), detail: deadlockWaits(circle)})),
 	services?.services.flatMap(serviceFindings), queues?.queues.flatMap(queueFindings),
 	quotas?.quotas.flatMap(quotaFindings), namespaces?.namespaces.flatMap(limitFindings),

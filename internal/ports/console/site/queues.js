@@ -1,11 +1,11 @@
 // @ts-check
 // The gateway interprets a queue's nodes, so nothing here depends on their layout.
-import {call, get, ignoring, resolveShortName} from "./api.js";
+import {call, get, ignoring, resolveShortName, rewording} from "./api.js";
 import {action, ask, failure, h, none, patch, remark, table} from "./dom.js";
-import {errorList, jobAddress, jobPage, resource} from "./job.js";
+import {errorList, jobAddress, jobLeft, jobPage, resource} from "./job.js";
 import {follow} from "./live.js";
 import {sessionLink} from "./sessions.js";
-import {address, bytes, count, plain, plainLines, since, until, user} from "./text.js";
+import {address, bytes, count, moment, plain, plainLines, since, until, user} from "./text.js";
 
 /**
  * @typedef {"failed" | "claimed" | "blocked" | "ready" | "delayed"} State
@@ -58,10 +58,7 @@ export function queues(main, {path, query}, signal) {
 	const view = h("div", null, remark("Reading…")), listing = path === "/";
 	if (listing) main.append(h("h1", null, "Queues"), view);
 	else main.append(h("p", null, h("a", {href: "#/queues"}, "Queues")), h("div", {class: "title"}, h("h1", {class: "path"}, user(path)), jobFinder(path)), view);
-	if (!listing) {
-		document.title = plain(path) + " · coxswain";
-		resolveShortName("queues", path, signal);
-	}
+	if (!listing) document.title = plain(path) + " · coxswain";
 	follow(signal, () => (listing ? queueList(signal) : itemList(path, query, signal)), (content, error) => patch(view, failure(error), content));
 }
 
@@ -71,15 +68,17 @@ const jobFinder = (queue) => h("input", {type: "search", placeholder: "Job ID", 
 		if (key === "Enter" && target.value.trim()) location.assign(jobAddress(queue, target.value.trim()));
 	}});
 
+/** @type {(signal: AbortSignal) => Promise<{queues: Summary[], partial?: boolean}>} */
+export const readQueues = (signal) => get("queues", {query: {everywhere: true}, signal});
+
 /** @param {AbortSignal} signal */
 async function queueList(signal) {
-	/** @type {{queues: Summary[], partial?: boolean}} */
-	const {queues, partial} = await get("queues", {signal});
+	const {queues, partial} = await readQueues(signal);
 	const columns = [["Queue"], ...["Items", "Ready", "Claimed", "Delayed", "Failed", "Oldest ready", "Idle consumers"].map((name) => [name, "number"])];
 	return [
 		queues.length > 0 && table("Queues", columns, queues.map(queueRow)),
 		partial ? remark("This list may be incomplete: some nodes are unreadable, or there are too many.")
-			: !queues.length && remark("No queue below /queues, or below your grants, has items or waiting consumers."),
+			: !queues.length && remark("No queue has items, schedules or waiting consumers."),
 	];
 }
 
@@ -97,12 +96,14 @@ function queueRow({queue, length, consumers, counts, unreadable, paused}) {
  * @param {AbortSignal} signal
  */
 async function itemList(queue, query, signal) {
+	await resolveShortName("queues", queue, signal); // on every load, because the queue may not exist yet
 	/** @type {[Page, {schedules: Schedule[]} | undefined]} */
 	const [{counts, items, next, partial, paused, actions: offered = []}, listed] = await Promise.all([
 		get(resource(queue, "items"), {query: {after: query.get("after") ?? ""}, signal}),
 		get(resource(queue, "schedules"), {signal}).catch(ignoring("NoAuth"))]);
 	if (!items.length && !partial && !paused && listed?.schedules.length === 0 && !query.has("after")) {
-		return [remark("There are no items or schedules at this path."), pauseControl(queue, false, offered)];
+		return [remark("There are no items or schedules at this path."), pauseControl(queue, false, offered),
+			!queue.includes("/queues/") && remark("The queue named ", user(queue.slice(1)), " is at ", queueLink("/queues" + queue), ".")];
 	}
 	const facts = [["Ready", count(counts.ready)], ["Claimed", count(counts.claimed)], ["Delayed", count(counts.delayed)],
 		["Failed", count(failedJobs(counts))], ["Oldest ready", oldestReady(counts)]];
@@ -118,8 +119,8 @@ async function itemList(queue, query, signal) {
 			return h("section", {"data-key": state, class: "items"},
 				h("h2", null, title, shown.length < counts[state] && h("span", {class: "muted count"}, `${shown.length} of ${count(counts[state])}`),
 					after && h("a", {class: "count", href: address("queues", queue, "?" + new URLSearchParams({state, after}))}, "Next page")),
-				table(title + " items", state === "failed" ? columns.with(4, ["Failed", "number"]) : columns, shown.map((item) => ({key: item.name, cells: [
-					[h("div", null, idLink(queue, item)), preview(item), errorList(item)], describe(item), attempts(item), String(item.priority), since(item.added_ms, " ago"), actions(queue, item)]}))),
+				table(title + " items", state === "failed" ? columns.with(4, ["Failed", "number"]) : columns, shown.map((item) => ({key: item.name, detail: errorList(item), cells: [
+					[h("div", null, idLink(queue, item)), preview(item)], describe(item), attempts(item), String(item.priority), since(item.added_ms, " ago"), actions(queue, item)]}))),
 				state === "ready" && !after && counts.ready > readyListedMax && remark(`Only the next ${count(readyListedMax)} ready items are listed.`));
 		}),
 	];
@@ -138,9 +139,9 @@ function pauseControl(queue, paused, offered) {
 
 /** @type {(schedules: Schedule[]) => unknown} */
 const scheduleTable = (schedules) => schedules.length > 0 && h("section", {"data-key": "schedules"}, h("h2", null, "Schedules"),
-	table("Schedules", [["Schedule"], ["Rule"], ["Time zone", "wide"], ["Next run"]], schedules.map((s) => ({key: s.name, cells: [
+	table("Schedules", [["Schedule"], ["Rule"], ["Time zone", "wide"], ["Next run", "wide"]], schedules.map((s) => ({key: s.name, cells: [
 		user(s.name), user(s.cron, {class: "path"}), user(s.zone),
-		s.overdue ? h("span", {class: "bad"}, "overdue for ", since(s.next_ms)) : ["in ", until(s.next_ms)]]}))));
+		[moment(s.next_ms, s.zone), ", ", s.overdue ? h("span", {class: "bad"}, "overdue for ", since(s.next_ms)) : ["in ", until(s.next_ms)]]]}))));
 
 /** @type {(queue: string, item: Item) => unknown} */
 const idLink = (queue, {id}) => h("a", {href: jobAddress(queue, id), class: "path"}, user(id));
@@ -177,13 +178,14 @@ function actions(queue, item) {
 	const identified = {path: "", body: JSON.stringify({id: item.id})};
 	const retry = () => ask({
 		title: "Retry this job?", action: "Retry", danger: false, body: body(`It keeps its ID, and gets new attempts in ${plain(item.state === "failed" ? queue : item.from ?? queue)}.`),
-		act: () => call("POST", resource(queue, "requeue"), identified),
+		act: () => call("POST", resource(queue, "requeue"), identified)
+			.catch(rewording("This job is no longer among the failed jobs. It has already been retried or removed.", "BadArguments", "NoNode", "NodeExists")),
 	});
 	const guard = {path: "", body: JSON.stringify({id: item.name, czxid: item.czxid, text: item.text, base64: item.base64})};
 	const remove = () => ask({
 		title: "Remove this item?", action: "Remove item", dismiss: "Keep item", danger: true,
 		body: body("It is removed from the queue and cannot be restored."),
-		act: () => call("POST", resource(queue, "cancel"), guard),
+		act: () => call("POST", resource(queue, "cancel"), guard).catch(jobLeft),
 	});
 	/** @type {Record<string, [string, () => unknown]>} */
 	const buttons = {requeue: ["Retry", retry], due: ["Make due", makeDue], cancel: ["Remove", remove]};

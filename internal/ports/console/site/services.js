@@ -1,8 +1,9 @@
 import {get, ignoring, readRoots} from "./api.js";
 import {h, none, patch, remark, table} from "./dom.js";
 import {follow} from "./live.js";
+import {namespacesNote} from "./namespace.js";
 import {sessionLink} from "./sessions.js";
-import {address, count, nameOf, parentOf, since, user} from "./text.js";
+import {address, count, nameOf, parentOf, since, user, userLines} from "./text.js";
 
 const healthFilters = {All: () => true, Failing: (s) => s.failing > 0, Passing: (s) => !s.failing && !s.unreadable};
 
@@ -24,7 +25,7 @@ export function services(main, route, signal) {
 	const filter = h("input", {type: "search", placeholder: "Filter by name, address or tag", "aria-label": "Filter by name, address or tag"});
 	const health = h("select", {"aria-label": "Filter by health"}, Object.keys(healthFilters).map((name) => h("option", null, name)));
 	const list = h("div");
-	main.append(h("div", {class: "title"}, h("h1", null, "Services"), health, filter), list);
+	main.append(h("div", {class: "title"}, h("h1", null, "Services"), health, filter), list, namespacesNote("services"));
 	patch(list, h("p", {class: "muted"}, "Reading…"));
 	let found, error;
 	const show = () => {
@@ -59,7 +60,7 @@ function service(main, name, signal) {
 		patch(view, error && h("p", {class: "error", role: "alert"}, error.message),
 			instances?.length === 0 && h("p", {class: "muted"}, "No instances are registered."),
 			instances?.length > 0 && table("Instances", [["Instance"], ["Health"], ["Address", "wide"], ["Tags"], ["Metadata", "wide"], ["Since", "number"], ["Session"]], instances.map((i) => ({
-				key: i.id, cells: [user(i.id), failing(i) ? h("span", {class: "bad"}, i.health, i.note && [": ", user(i.note)]) : "passing",
+				key: i.id, cells: [user(i.id), failing(i) ? h("span", {class: "bad"}, i.health, i.note && [": ", userLines(i.note)]) : "passing",
 					user(i.address, {class: "path"}), i.tags ? user(i.tags.join(", ")) : "",
 					i.metadata ? Object.entries(i.metadata).map(([key, value]) => h("div", {class: "path"}, user(key), "=", user(value))) : "",
 					i.since_ms ? since(i.since_ms) : none, i.session ? sessionLink(i.session) : "persistent"]}))));

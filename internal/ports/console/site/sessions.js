@@ -1,4 +1,4 @@
-import {call, get} from "./api.js";
+import {call, get, rewording} from "./api.js";
 import {action, ask, h, none, patch, remark, table} from "./dom.js";
 import {follow} from "./live.js";
 import {count, lasted, nodeLink, plain, sessionAddress, user} from "./text.js";
@@ -23,7 +23,8 @@ const consequences = ({ephemerals, paths}) => [
 	paths.length > 0 && h("pre", {tabindex: "0", "aria-label": "Ephemeral nodes"}, paths.map(plain).join("\n"))];
 
 async function endSession(id) {
-	const read = () => call("GET", resource(id)), seen = await read();
+	const request = (method) => call(method, resource(id)).catch(rewording("This session has already ended.", "NoSession"));
+	const seen = await request("GET");
 	const effects = h("div", null, consequences(seen));
 	let warned = false; // only once, or a busy session could never be ended
 	return ask({
@@ -31,13 +32,13 @@ async function endSession(id) {
 		body: [h("p", null, seen.name ? [user(seen.name), " · "] : "", h("span", {class: "path"}, id)), effects,
 			remark("Its client may keep working until it next reaches a server. It may then open a new session.")],
 		act: async () => {
-			const now = await read();
+			const now = await request("GET");
 			if (!warned && (now.ephemerals > seen.ephemerals || now.paths.some((path) => !seen.paths.includes(path)))) {
 				warned = true;
 				patch(effects, consequences(now));
 				throw new Error("The session was not ended, because it has created nodes meanwhile. Confirm again to end it with whatever it then holds.");
 			}
-			await call("DELETE", resource(id));
+			await request("DELETE");
 		},
 	});
 }
@@ -83,16 +84,18 @@ export function sessions(main, route, signal) {
 
 const state = (s) => s.attached ? "connected to server " + s.server : h("span", {class: "bad"}, "disconnected, expires in " + lasted(s.left_ms ?? 0));
 
-const gone = () => (document.body.matches(".administers, .open") ? "This session has ended." : "This session has ended, or you may not see it.");
+const gone = (seen) => (seen || document.body.matches(".administers, .open") ? "This session has ended." : "This session has ended, or you may not see it.");
 
 function session(main, id, signal) {
 	const view = h("div");
 	main.append(h("p", null, h("a", {href: "#/sessions"}, "Sessions")), view);
+	let seen = false;
 	follow(signal, (signal) => get(resource(id), {signal}), (s, error) => {
 		if (error) {
-			patch(view, h("h1", {class: "path"}, id), h("p", {class: error.status === 404 ? "muted" : "error", role: "alert"}, error.status === 404 ? gone() : error.message));
+			patch(view, h("h1", {class: "path"}, id), h("p", {class: error.status === 404 ? "muted" : "error", role: "alert"}, error.status === 404 ? gone(seen) : error.message));
 			return;
 		}
+		seen = true;
 		patch(view, h("div", {class: "title"}, h("h1", null, s.name ? user(s.name) : h("span", {class: "path"}, id)),
 			h("div", {class: "actions"}, s.own ? remark("The console makes your changes in this session.") : endButton(s, "danger"))),
 			h("dl", {class: "facts"}, [["Session", h("span", {class: "path"}, id)], ["User", s.user ? user(s.user) : none], ["Namespace", s.namespace ?? none], ["State", state(s)], ["Timeout", lasted(s.timeout_ms)], ["Writes", count(s.writes)]]

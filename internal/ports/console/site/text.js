@@ -6,16 +6,23 @@ import {freshness} from "./live.js";
 // Characters that have no picture or change the order of the others. Joiners (U+200C, U+200D) are part of words and emoji.
 const unseen = /[\u0000-\u001f\u007f-\u009f\u00ad\u061c\u180e\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\ufff9-\ufffb\ufffd]/g;
 
+// White space is also invisible at either end of a text, and as a whole name in a path.
+const blank = "[\\s\u115f\u1160\u2800\u3164\uffa0]";
+const unseenOrBlank = new RegExp(`${unseen.source}|^${blank}+|${blank}$|(?<=/)${blank}+(?=/|$)`, "g");
+
 // user returns text that users have written, such as a name. It has its own direction, and shows what is unseen.
 export function user(text, attributes) {
 	const parts = [];
 	let from = 0;
-	for (const found of text.matchAll(unseen)) {
-		parts.push(text.slice(from, found.index), h("span", {class: "unseen-character"}, escaped(found[0])));
+	for (const found of text.matchAll(unseenOrBlank)) {
+		parts.push(text.slice(from, found.index), h("span", {class: "unseen-character"}, Array.from(found[0], escaped)));
 		from = found.index + found[0].length;
 	}
 	return h("bdi", {dir: "auto", ...attributes}, parts, text.slice(from));
 }
+
+// userLines is like user for text that may have several lines, such as an error message.
+export const userLines = (text) => h("bdi", {dir: "auto", class: "lines"}, plainLines(text.replaceAll("\r\n", "\n").trimEnd()));
 
 // sentence returns text of a server, which begins with a small letter, unless it begins with a command.
 export const sentence = (text) => user(text.startsWith("cox") ? text : text.charAt(0).toUpperCase() + text.slice(1));
@@ -28,7 +35,7 @@ export const plainLines = (text) => text.replace(/[^\n\t]+/g, plain);
 
 function escaped(character) {
 	const code = character.codePointAt(0);
-	return {9: "\\t", 10: "\\n", 13: "\\r"}[code] ?? "\\u" + code.toString(16).padStart(4, "0");
+	return {9: "\\t", 10: "\\n", 13: "\\r", 32: "␣"}[code] ?? "\\u" + code.toString(16).padStart(4, "0");
 }
 
 export const nameOf = (path) => path.slice(path.lastIndexOf("/") + 1);
@@ -78,21 +85,34 @@ export function setClock(date) {
 	ahead = Math.abs(difference) > 2000 ? difference : 0;
 }
 
-const exact = new Intl.DateTimeFormat("sv", {dateStyle: "short", timeStyle: "medium"});
+// age returns the milliseconds since a moment on the server's clock.
+export const age = (ms) => Date.now() + ahead - ms;
+
+const exactStyle = {dateStyle: "short", timeStyle: "long"}; // with the time zone
+const exact = new Intl.DateTimeFormat("sv", exactStyle);
+
+// moment formats a time in the given zone, or in the browser's if it does not know that one.
+export function moment(ms, timeZone) {
+	try {
+		return new Date(ms).toLocaleString("sv", {...exactStyle, timeZone});
+	} catch {
+		return exact.format(ms);
+	}
+}
 
 // until returns the time left before a moment, with the exact time on hover.
-export const until = (ms) => h("span", {title: exact.format(ms)}, lasted(ms - Date.now() - ahead));
+export const until = (ms) => h("span", {title: exact.format(ms)}, lasted(-age(ms)));
 
 // since returns how long ago a moment was, which goes on by itself, with the exact time on hover.
 export function since(ms, suffix = "") {
 	const when = new Date(ms);
-	return h("time", {datetime: when.toISOString(), title: exact.format(when), "data-suffix": suffix}, lasted(Date.now() + ahead - ms) + suffix);
+	return h("time", {datetime: when.toISOString(), title: exact.format(when), "data-suffix": suffix}, lasted(age(ms)) + suffix);
 }
 
 setInterval(() => {
 	if (freshness() !== "current") return; // a running clock would suggest live data
 	for (const time of document.querySelectorAll("time[data-suffix]")) {
-		const text = lasted(Date.now() + ahead - Date.parse(time.dateTime)) + time.dataset.suffix;
+		const text = lasted(age(Date.parse(time.dateTime))) + time.dataset.suffix;
 		if (time.textContent !== text) time.textContent = text;
 	}
 }, 1000);
