@@ -19,6 +19,8 @@ import (
 const (
 	zooKeeperJar = "/usr/share/java/zookeeper.jar" // names the jars that it needs
 	java         = "/usr/bin/java"
+	// TLS also needs these, which zooKeeperJar does not name.
+	nettyJars = ":/usr/share/java/netty-codec.jar:/usr/share/java/netty-resolver.jar:/usr/share/java/netty-transport-native-unix-common.jar"
 )
 
 func zooKeeperMissing() error {
@@ -80,10 +82,12 @@ func (z *zooKeeper) configure(i int, members string) error {
 	// off, because three of them want the same port.
 	config := fmt.Sprintf("tickTime=2000\ninitLimit=10\nsyncLimit=5\nmaxClientCnxns=0\nadmin.enableServer=false\n"+
 		"4lw.commands.whitelist=srvr\ndataDir=%s\nclientPortAddress=%s\nclientPort=%s\n%s", z.DataDir(i), host, port, members)
+	classPath := zooKeeperJar
 	if z.site.security != nil {
+		classPath += nettyJars
 		config += z.site.security.zooKeeperConfig(z.tlsAddrs[i])
 	}
-	z.servers[i].argv = []string{java, "-cp", zooKeeperJar, "org.apache.zookeeper.server.quorum.QuorumPeerMain", file}
+	z.servers[i].argv = []string{java, "-cp", classPath, "org.apache.zookeeper.server.quorum.QuorumPeerMain", file}
 	return errors.Join(
 		os.WriteFile(file, []byte(config), 0o644),
 		os.WriteFile(filepath.Join(z.DataDir(i), "myid"), []byte(strconv.Itoa(i+1)+"\n"), 0o644),

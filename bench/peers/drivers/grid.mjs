@@ -8,13 +8,15 @@ import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 
 const [library, address, directory] = process.argv.slice(2);
+const [host, port] = address.split(":");
 const { GRID_NAME: name = "", GRID_CA: ca, GRID_USER: username, GRID_SECRET: secret } = process.env;
 const load = createRequire(resolve(directory, "package.json"));
 
 /**
  * @typedef {{ bytes: Buffer, text: string }} Value
  * @typedef {(key: string, value: Value) => Promise<unknown>} Call
- * @typedef {(handle: () => Promise<void>, concurrency: number, done: Promise<unknown>) => Promise<void>} Consume
+ * @typedef {(handle: () => Promise<void>, concurrency: number, done: Promise<unknown>) => Promise<number>} Consume
+ *   Runs a worker until done, and returns the number of jobs that remain.
  * @typedef {{ calls: Record<string, Call>, consume?: Consume }} Driver
  */
 
@@ -38,6 +40,7 @@ const drivers = {
       async consume(handle, concurrency, done) {
         const stop = new AbortController();
         await Promise.all([client.consume(name, handle, { concurrency, stop: stop.signal }), done.then(() => stop.abort())]);
+        return client.queueLength(name);
       },
     };
   },
@@ -45,8 +48,7 @@ const drivers = {
     const { Etcd3 } = load("etcd3");
     const login = ca && { credentials: { rootCertificate: readFileSync(ca) }, auth: { username, password: secret } };
     // gRPC would send the IP address as the TLS server name, which Node rejects.
-    const grpcOptions = { "grpc.ssl_target_name_override": "localhost" };
-    const client = new Etcd3(login ? { hosts: `https://${address}`, grpcOptions, ...login } : { hosts: address });
+    const client = new Etcd3(login ? { hosts: `https://localhost:${port}`, ...login } : { hosts: address });
     return {
       calls: {
         get: async (key, value) => check(await client.get(key).buffer(), value),
@@ -57,7 +59,6 @@ const drivers = {
   },
   bullmq() {
     const { Queue, Worker } = load("bullmq");
-    const [host, port] = address.split(":");
     const connection = { host, port: Number(port), ...(ca ? { tls: { ca: readFileSync(ca) }, password: secret } : {}) };
     const queue = new Queue(name, { connection });
     return {
@@ -68,6 +69,7 @@ const drivers = {
         worker.on("error", (/** @type {Error} */ error) => Promise.reject(error)); // ends the process
         await done;
         await worker.close();
+        return queue.getJobCountByTypes("waiting", "active", "failed");
       },
     };
   },
@@ -93,7 +95,7 @@ for await (const line of createInterface({ input: process.stdin })) {
     const handle = async () => {
       if (--left === 0) done.resolve(undefined);
     };
-    await consume(handle, callers, done.promise);
+    if (await consume(handle, callers, done.promise)) throw new Error("some jobs were not acknowledged");
   } else {
     const limit = operation === "add" ? maxJobs : Infinity;
     count = 0;

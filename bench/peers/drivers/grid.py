@@ -53,6 +53,11 @@ class Command:
 type Call[Result] = Callable[[Command, str], Result]
 
 
+def check_drained(length: int) -> None:
+    if length:
+        raise ValueError(f"{length} jobs were not acknowledged")
+
+
 def repeat(call: Call[object], command: Command, key: str) -> int:
     for turn in command.turns():
         call(command, key)
@@ -127,6 +132,7 @@ def run_blocking() -> None:
                 stop.set()
 
         client.consume(NAME, handle, concurrency=len(command.keys), stop=stop)
+        check_drained(client.queue_length(NAME))
 
     run_threads(
         {
@@ -167,6 +173,7 @@ async def run_asyncio() -> None:
                 stop.set()
 
         await client.consume(NAME, handle, concurrency=len(command.keys), stop=stop)
+        check_drained(await client.queue_length(NAME))
 
     calls: dict[str, Call[Awaitable[object]]] = {
         "put": lambda command, key: client.put(key, command.value),
