@@ -39,6 +39,22 @@ func TestPowerLossOfOneServer(t *testing.T) {
 	o.mustTry(t, *powerPoints/3, *powerPoints/24)
 }
 
+// Large records extend the log file instead of overwriting zeros. Every fourth record is small, so
+// the log also switches between the two.
+func TestPowerLossDuringLargeWrites(t *testing.T) {
+	t.Parallel()
+	o := newOutage(t, 1)
+	o.configs[0].SnapshotEntries = 1000
+	o.run(t, "large", func(_ []*Log, write func(int, string) bool) {
+		for i := range 16 {
+			if !write(0, fmt.Sprintf("%s %d", strings.Repeat("x", min(i%4, 1)*150_000), i)) {
+				return
+			}
+		}
+	})
+	o.mustTry(t, *powerPoints/3, *powerPoints/24)
+}
+
 // Three servers write while the leadership goes round.
 func TestPowerLossWhileTheLeaderChanges(t *testing.T) { powerLossWhileTheLeaderChanges(t, false) }
 

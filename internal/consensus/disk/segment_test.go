@@ -169,6 +169,30 @@ func TestASegmentHasZerosAheadUntilItIsClosed(t *testing.T) {
 	again.close()
 }
 
+func TestSegmentSkipsZerosAfterLargeSync(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	s := newStore(t, newRaftFS(NewOSFS()))
+	defer s.close()
+	path := newestSegment(t, s.dir)
+	const records, size = 10, 100_000
+	for i := int64(1); i <= records; i++ {
+		s.save(size, rng)
+		// The first record still gets zeros, and they last for three more.
+		if got := sizeOf(t, path); got%pageBytes != 0 || i > 4 && got > i*size+2*pageBytes {
+			t.Errorf("%d records make the file %d bytes long", i, got)
+		}
+	}
+	crashed := s.mustReopen(s.crash(), s.saved)
+	crashed.check(0)
+	crashed.close()
+	for range pageBytes / 100 * 2 {
+		s.save(100, rng)
+	}
+	if got := sizeOf(t, path); got < records*size+segmentZeros {
+		t.Errorf("small records have not brought the zeros back: the file has %d bytes", got)
+	}
+}
+
 func TestEverySavedRecordIsReadWhileTheSegmentGrows(t *testing.T) {
 	rng := rand.New(rand.NewPCG(2, 2))
 	s := newStore(t, newRaftFS(NewOSFS()))
