@@ -25,14 +25,15 @@ const emptyReadsMax = 100
 // FrameReader reads frames from a stream through a buffer of [FrameBufferBytes]. A larger frame
 // gets a separate buffer, which grows only as data arrives, so that a false length prefix cannot
 // force a large allocation. That buffer is retained only if it is at most [FrameBufferKeepMax] and
-// the next frame also needs it. A FrameReader is not safe for concurrent use.
+// the next frame also needs it, or the frame after a small one, such as the age frame of a stale
+// read. A FrameReader is not safe for concurrent use.
 type FrameReader struct {
 	src   io.Reader
 	limit int
 
 	buf   []byte // buf[r:w] is buffered but unconsumed
 	r, w  int
-	large []byte // body of the last frame, if it did not fit in buf
+	large []byte // buffer of the latest frame that did not fit in buf
 }
 
 // NewFrameReader returns a FrameReader for src that accepts bodies of up to limit bytes.
@@ -66,13 +67,24 @@ func (f *FrameReader) Next() ([]byte, error) {
 	case int(length) > len(f.buf)-frameHeadBytes:
 		return f.readLarge(int(length))
 	}
-	f.large = nil
 	if err := f.fill(frameHeadBytes + int(length)); err != nil {
 		return nil, insideFrame(err)
 	}
 	body := f.buf[f.r+frameHeadBytes : f.r+frameHeadBytes+int(length)]
 	f.r += frameHeadBytes + int(length)
+	if f.large != nil && !f.reusesLarge() {
+		f.large = nil
+	}
 	return body, nil
+}
+
+// reusesLarge reports whether a frame has begun to arrive that does not fit in buf, but in large.
+func (f *FrameReader) reusesLarge() bool {
+	if f.w-f.r < frameHeadBytes {
+		return false
+	}
+	length := int64(binary.BigEndian.Uint32(f.buf[f.r:]))
+	return length > int64(len(f.buf)-frameHeadBytes) && length <= int64(cap(f.large))
 }
 
 // NextLength waits for the next frame to begin and returns its declared length without consuming

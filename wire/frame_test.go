@@ -151,6 +151,23 @@ func TestLargeBuffersAreKeptForLargeFramesOnly(t *testing.T) {
 	}
 }
 
+func TestLargeBufferSurvivesAgeFrame(t *testing.T) {
+	reply := append(AppendAge(nil, 1), frameOf(make([]byte, 300_000))...)
+	source := bytes.NewReader(nil)
+	r := NewFrameReader(source, FrameMax)
+	allocations := testing.AllocsPerRun(10, func() {
+		source.Reset(reply)
+		for range 2 {
+			if _, err := r.Next(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+	if allocations != 0 {
+		t.Errorf("each stale reply takes %v allocations", allocations)
+	}
+}
+
 func TestErrorsOfTheSourceComeThrough(t *testing.T) {
 	broken := errors.New("connection reset")
 	r := NewFrameReader(io.MultiReader(bytes.NewReader(frameOf([]byte("whole"))), iotest.ErrReader(broken)), FrameMax)
