@@ -56,6 +56,10 @@ type taker struct {
 	proxy  CommitFunc       // writes the claims for another session; nil for the client's own
 	look   queueitem.Look   // what the worker's earlier takes have seen
 
+	// place is the taker's node among the waiting consumers, while it is the first of them. A claim
+	// that deletes the node sets it to nil.
+	place *contender
+
 	nextRun time.Time // when to look at the schedules again; zero if there are none
 }
 
@@ -283,10 +287,28 @@ func (q *Queue) assignment(ctx context.Context, ticket contender, ahead, n int) 
 // claim claims items, or only the first if the service rejects them together. The operations in also
 // are applied in the same transaction.
 func (t *taker) claim(ctx context.Context, items []freeItem, also ...client.Op) ([]*Delivery, error) {
-	jobs, err := t.claimAll(ctx, items, also)
+	jobs, err := t.claimAndLeave(ctx, items, also)
 	// A later item may be forbidden, or the claims may not all fit into a quota.
 	if _, rejected := err.(*client.Error); rejected && len(items) > 1 && !isConflict(err) && client.NotApplied(err) {
-		return t.claimAll(ctx, items[:1], also)
+		return t.claimAndLeave(ctx, items[:1], also)
+	}
+	return jobs, err
+}
+
+// claimAndLeave is like claimAll, but also deletes t.place, which starts the jobs one commit sooner.
+// A waiting taker has no acknowledgments, so that deletion is the transaction's first operation.
+func (t *taker) claimAndLeave(ctx context.Context, items []freeItem, also []client.Op) ([]*Delivery, error) {
+	if t.place == nil {
+		return t.claimAll(ctx, items, also)
+	}
+	jobs, err := t.claimAll(ctx, items, append([]client.Op{t.place.deleteOp()}, also...))
+	if err == nil {
+		t.place = nil
+	}
+	// The node may be gone, or the session behind t.proxy may lack permission to delete it. Neither
+	// prevents the claim.
+	if rejected, ok := err.(*client.Error); ok && rejected.Index == 0 && (isConflict(err) || errors.Is(err, client.ErrNoAuth)) {
+		return t.claimAll(ctx, items, also)
 	}
 	return jobs, err
 }

@@ -34,13 +34,20 @@ func (t *taker) await(ctx context.Context) ([]*Delivery, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer withdraw(ctx, t.c, entered.contenders) // lets the next consumer watch for items
 	me := entered.contenders[0]
 	if !entered.alone {
 		if jobs, err := t.awaitTurn(ctx, me, entered.lineCzxid); jobs != nil || err != nil {
+			withdraw(ctx, t.c, entered.contenders)
 			return jobs, err
 		}
 	}
+	t.place = &me
+	defer func() {
+		if t.place != nil {
+			t.place = nil
+			withdraw(ctx, t.c, entered.contenders) // lets the next consumer watch for items
+		}
+	}()
 	// Set the watch before reading so that no item is missed. It also covers the consumers' wait
 	// queue, and so detects deletion of this consumer's node.
 	changes, err := t.c.AddWatch(ctx, t.path, client.Recursive())
