@@ -72,8 +72,13 @@ func (s *State) Step() []Effect {
 			want++
 			attempt = session.Attempt(d.Uint())
 		}
+		var hash fingerprint
+		if fields > want && s.has(feature.Fingerprints) {
+			want++
+			hash = decodeFingerprint(d)
+		}
 		if d.Err() == nil && (attempt == 0 || !s.overtaken(id, attempt)) {
-			s.writeJoined(joined, id, refusal, request, false)
+			s.writeJoined(joined, id, refusal, request, false, hash)
 		}
 	case commandOpen:
 		want = 4
@@ -172,7 +177,7 @@ func (s *State) Step() []Effect {
 		want = 5
 		id, attempt, refusal, request := session.ID(d.Uint()), session.Attempt(d.Uint()), wire.Code(d.Int()), d.Bytes()
 		if d.Err() == nil && !s.overtaken(id, attempt) {
-			s.writeJoined(joined, id, refusal, request, true)
+			s.writeJoined(joined, id, refusal, request, true, fingerprint{})
 		}
 	case commandIdentify:
 		want = 5

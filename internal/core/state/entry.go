@@ -104,16 +104,29 @@ func (b *Batch) begin(kind commandKind, fields int) {
 // fails with that code but still consumes its sequence number, so that later writes can be applied.
 // Unless a is 0, the write has no effect if the session was reattached after attempt a.
 func (b *Batch) Write(id session.ID, a session.Attempt, refusal wire.Code, request []byte) {
+	b.WriteHashed(id, a, refusal, request, Fingerprint{})
+}
+
+// WriteHashed is like Write, but saves every server from hashing a request that has an idempotency
+// key. hash is its [RequestFingerprint], or zero if unknown. Apply trusts it, so it must never come
+// from a client. It is ignored below [feature.Fingerprints].
+func (b *Batch) WriteHashed(id session.ID, a session.Attempt, refusal wire.Code, request []byte, hash Fingerprint) {
 	fields := 3
-	if a != 0 {
-		fields++
+	switch {
+	case hash != Fingerprint{}:
+		fields = 5
+	case a != 0:
+		fields = 4
 	}
 	b.begin(commandWrite, fields)
 	b.commands = wire.AppendUint(b.commands, uint64(id))
 	b.commands = wire.AppendInt(b.commands, int64(refusal))
 	b.commands = wire.AppendBytes(b.commands, request)
-	if a != 0 {
+	if fields > 3 {
 		b.commands = wire.AppendUint(b.commands, uint64(a))
+	}
+	if fields > 4 {
+		b.commands = wire.AppendBytes(b.commands, hash[:])
 	}
 }
 

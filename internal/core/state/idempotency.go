@@ -48,14 +48,18 @@ type keyRecord struct {
 // fingerprint is a truncated SHA-256 hash.
 type fingerprint [16]byte
 
+// Fingerprint is the result of [RequestFingerprint].
+type Fingerprint = fingerprint
+
 func fingerprintOf(b []byte) fingerprint {
 	sum := sha256.Sum256(b)
 	return fingerprint(sum[:])
 }
 
-// requestFingerprint returns a hash of what req, a write of session id, asks for. It is used to
-// tell a retry from a different request that reuses the idempotency key.
-func requestFingerprint(id session.ID, req *wire.Request) fingerprint {
+// RequestFingerprint returns a hash of what req, a write of session id, asks for. It is used to
+// tell a retry from a different request that reuses the idempotency key. req must have been
+// decoded without an error.
+func RequestFingerprint(id session.ID, req *wire.Request) Fingerprint {
 	b := wire.AppendString(nil, req.Idempotency.Operation)
 	if req.Idempotency.Operation != "" {
 		return fingerprintOf(b)
@@ -74,11 +78,14 @@ func createsEphemeral(op znode.Op) bool {
 }
 
 // applyKeyed applies an admitted write unless its key is already recorded, and returns the reply.
-func (s *State) applyKeyed(id session.ID, req *wire.Request) (_ []byte, replayed bool) {
+func (s *State) applyKeyed(id session.ID, req *wire.Request, hash fingerprint) (_ []byte, replayed bool) {
+	if hash == (fingerprint{}) {
+		hash = RequestFingerprint(id, req)
+	}
 	r := &keyRecord{
 		keyID:    keyID{s.caller(id).User, fingerprintOf([]byte(req.Idempotency.Key))},
 		sequence: req.Idempotency.Sequence,
-		request:  requestFingerprint(id, req),
+		request:  hash,
 		expires:  s.keyExpiry(),
 	}
 	if s.has(feature.Breaks) {
@@ -158,7 +165,7 @@ func (s *State) RepeatedReply(id session.ID, key wire.Idempotency, request []byt
 	if wire.DecodeRequest(request, &req) != nil {
 		return nil
 	}
-	reply, _ := s.repeat(first, key.Sequence, requestFingerprint(id, &req))
+	reply, _ := s.repeat(first, key.Sequence, RequestFingerprint(id, &req))
 	return reply
 }
 

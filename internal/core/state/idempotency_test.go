@@ -176,3 +176,44 @@ func (r *replica) sequenced(id session.ID, key wire.Idempotency) string {
 	})
 	return effects[len(effects)-1]
 }
+
+// keyedCreate returns a keyed write of a large value as write number seq.
+func keyedCreate(seq session.Seq, fill string) *wire.Request {
+	op := znode.Op{Kind: znode.OpCreate, Path: "/n-", Mode: znode.ModeEphemeralSequential, Data: bytes.Repeat([]byte(fill), 1000)}
+	return &wire.Request{Kind: wire.Create, Xid: 1, Seq: seq, Ops: []znode.Op{op}, Idempotency: wire.Idempotency{Key: "key"}}
+}
+
+// sendHashed applies req with the given hash, and returns the reply.
+func (r *replica) sendHashed(id session.ID, req *wire.Request, hash Fingerprint) string {
+	told := r.do(func(b *Batch) { b.WriteHashed(id, 0, wire.CodeOK, wire.AppendRequest(nil, req)[4:], hash) })
+	return told[len(told)-1]
+}
+
+func TestProposedFingerprintIsUsedSinceItsLevel(t *testing.T) {
+	for level, trusted := range map[Level]bool{feature.Fingerprints - 1: false, feature.Fingerprints: true} {
+		r := newReplicaAt(t, level)
+		id := r.open(10_000)
+		first := r.sendHashed(id, keyedCreate(1, "a"), Fingerprint{})
+		// Only a state that does not hash the request itself can mistake this write for a retry.
+		second := r.sendHashed(id, keyedCreate(2, "b"), RequestFingerprint(id, keyedCreate(1, "a")))
+		if want := map[bool]string{true: first, false: "reply KeyReused"}[trusted]; second != want {
+			t.Errorf("level %d: got %q, want %q", level, second, want)
+		}
+	}
+}
+
+func TestProposedFingerprintEqualsComputedOne(t *testing.T) {
+	whole, parted := newReplicaAt(t, LevelNewest), newReplicaAt(t, LevelNewest)
+	id, req := whole.open(10_000), keyedCreate(1, "a")
+	parted.open(10_000)
+	front := parted.upload(1, "", "", wire.AppendRequest(nil, req)[4:])
+	parted.do(func(b *Batch) {
+		b.Join(1, testPartBytes)
+		b.WriteHashed(id, 1, wire.CodeOK, front, RequestFingerprint(id, req))
+	})
+	whole.header.TimeMS++
+	whole.send(id, *req)
+	if len(parted.s.keys.records) != 1 || parted.s.keys.digest != whole.s.keys.digest {
+		t.Errorf("the recorded keys differ: %v and %v", parted.s.keys.all(), whole.s.keys.all())
+	}
+}

@@ -35,7 +35,7 @@ var largeWriteBugs = []Bug{
 	{
 		Name:   "reused-key-replayed",
 		Breaks: "a key that is reused with other content is rejected: a large write gets the first result",
-		Edits:  []overlay.Replacement{edit("internal/core/state/idempotency.go", "key.Sequence, requestFingerprint(id, &req))", "key.Sequence, first.request)")},
+		Edits:  []overlay.Replacement{edit("internal/core/state/idempotency.go", "key.Sequence, RequestFingerprint(id, &req))", "key.Sequence, first.request)")},
 		Suite:  simulatedLargeWrites(`K2: another large value`),
 	},
 	{

@@ -31,8 +31,8 @@ var coreBugs = []Bug{
 		Name:   "moved-session-writes",
 		Breaks: "what a client of ZooKeeper has sent before it attached its session again is void: a late write takes the number of a new one",
 		Edits: []overlay.Replacement{edit("internal/core/state/apply.go",
-			"if d.Err() == nil && !s.overtaken(id, attempt) {\n			s.writeJoined(joined, id, refusal, request, true)",
-			"if d.Err() == nil && attempt > 0 {\n			s.writeJoined(joined, id, refusal, request, true)")},
+			"if d.Err() == nil && !s.overtaken(id, attempt) {\n			s.writeJoined(joined, id, refusal, request, true, fingerprint{})",
+			"if d.Err() == nil && attempt > 0 {\n			s.writeJoined(joined, id, refusal, request, true, fingerprint{})")},
 		Suite: Suite{Package: "./internal/core/state", Run: "^TestABriefWriteFromBefore", Words: `the write of the (old|new) connection`},
 	},
 	{
