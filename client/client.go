@@ -12,6 +12,7 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client/internal/conn"
 	machine "github.com/coxswain-io/coxswain/client/internal/session"
+	"github.com/coxswain-io/coxswain/internal/clientside/bridge"
 	"github.com/coxswain-io/coxswain/internal/clientside/clientenv"
 	"github.com/coxswain-io/coxswain/internal/clientside/patience"
 	"github.com/coxswain-io/coxswain/internal/network/reach"
@@ -115,7 +116,8 @@ func dial(ctx context.Context, cfg Config, d *conn.Dialer) (*Client, error) {
 	c.timer = time.AfterFunc(time.Hour, c.tick)
 	c.timer.Stop() // deliver starts it when the session needs a tick
 	c.session = machine.New(machine.Config{
-		Timeout: cfg.SessionTimeout, Name: cfg.Name, Renewal: cfg.renewal(), Stale: cfg.Level == Stale, Takeover: cfg.Handover.takeover(time.Now()),
+		Timeout: cfg.SessionTimeout, Name: cfg.Name, Renewal: cfg.renewal(), Takeover: cfg.Handover.takeover(time.Now()),
+		Stale: cfg.Level == Stale, ReadOnly: bridge.IsReadOnly(ctx),
 	}, time.Now())
 	d.Progress = c.reportFailures
 	go c.run(running)
@@ -189,14 +191,15 @@ func (c *Client) Close(ctx context.Context) error {
 }
 
 func (c *Client) closeSession(ctx context.Context) error {
-	if c.cfg.Level == Stale {
-		return nil // a Stale client has no session
-	}
 	c.mu.Lock()
-	if c.status.state == Renewing {
+	sessionless := c.session.Sessionless()
+	if sessionless || c.status.state == Renewing {
 		c.end(ErrClosed) // stop now, or a session opened in the meantime would leak
 	}
 	c.mu.Unlock()
+	if sessionless {
+		return nil
+	}
 	alive, cancel := c.WhileAlive(ctx)
 	defer cancel()
 	cl := c.newCall(&wire.Request{Kind: wire.CloseSession})

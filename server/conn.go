@@ -61,7 +61,8 @@ type conn struct {
 	helloAt              session.Mono
 	serverAssignsAttempt bool // the client does not number its attach attempts
 	returningHolder      bool // the session was last attached to this server, and may hold a lock
-	stale                bool // the client reads without a session
+	sessionless          bool // the client only reads: it is stale, or has set [wire.CanOmitSession]
+	stale                bool // the client accepts reads without a quorum
 
 	// Guarded by mu.
 	capacity        sync.Cond // signaled when out or queue shrinks

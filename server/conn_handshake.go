@@ -18,6 +18,8 @@ const (
 
 	// healthTimeout bounds the wait for the health reports of all members.
 	healthTimeout = 3 * time.Second
+
+	loginNowRequiredDetail = "the cluster now requires a login; reconnect"
 )
 
 // handshake reads the Hello and opens or attaches the session through the log. It returns false if
@@ -61,7 +63,13 @@ func (c *conn) handshake() bool {
 		}
 		return false
 	}
-	if !c.checkSessionAllowed() || !c.identify(forSession) || !c.checkUserLimits(c.principal.Who().User, c.hello.SessionID == 0, c.priority()) {
+	if !c.checkSessionAllowed() || !c.identify(forSession) {
+		return false
+	}
+	if c.hello.SessionID == 0 && c.hello.Capabilities&wire.CanOmitSession != 0 {
+		return c.welcomeReader()
+	}
+	if !c.checkUserLimits(c.principal.Who().User, c.hello.SessionID == 0, c.priority()) {
 		return false
 	}
 	if c.hello.SessionID == 0 && !c.checkSessionMemory() {
@@ -121,7 +129,27 @@ func (c *conn) assignAttempt() {
 	c.replica.read(func(st *store) { c.hello.Attempt = c.attacher.nextAttempt(st, c.hello.SessionID) })
 }
 
-// welcomeStale completes the handshake of a sessionless client, which needs no quorum.
+// welcomeReader completes the handshake of a client that has set [wire.CanOmitSession]. A read
+// barrier takes the place of the session's commit: it brings the state up to date for local reads,
+// and sends the client elsewhere if this server has no quorum.
+func (c *conn) welcomeReader() bool {
+	user := c.principal.Who().User
+	if !c.checkUserLimits(user, false, c.priority()) {
+		return false
+	}
+	if user == "" && !c.catchUp() { // a user's login has passed a barrier already
+		return false
+	}
+	var locked bool
+	c.replica.read(func(*store) { locked = c.lacksLogin() })
+	if locked {
+		c.disconnect(wire.CodeBusy, loginNowRequiredDetail)
+		return false
+	}
+	return c.welcomeSessionless(wire.CanOmitSession | wire.CanReplayOneShots)
+}
+
+// welcomeStale completes the handshake of a stale reader, which needs no quorum.
 func (c *conn) welcomeStale() bool {
 	if !c.checkSessionAllowed() || !c.identify(forStaleReads) || !c.checkUserLimits(c.principal.Who().User, false, c.priority()) {
 		return false
@@ -130,6 +158,10 @@ func (c *conn) welcomeStale() bool {
 		c.disconnect(wire.CodeNoQuorum, "this server has no data yet; try another server")
 		return false
 	}
+	return c.welcomeSessionless(0)
+}
+
+func (c *conn) welcomeSessionless(capabilities wire.Capabilities) bool {
 	c.beginAudit(c.principal.Who())
 	c.frames.SetLimit(wire.FrameMax)
 	c.hello.TimeoutMS = min(max(c.hello.TimeoutMS, session.MinTimeoutMS), session.MaxTimeoutMS)
@@ -138,10 +170,10 @@ func (c *conn) welcomeStale() bool {
 	if c.out.Closed() {
 		return false
 	}
-	c.stale, c.established = true, true
+	c.sessionless, c.stale, c.established = true, c.hello.Version == wire.StaleVersion, true
 	c.welcome(&wire.Welcome{
-		Code: wire.CodeOK, Version: wire.StaleVersion, Server: c.me, TimeoutMS: c.hello.TimeoutMS, Zxid: c.replica.zxid(),
-		Limits: wire.DefaultLimits(), Cluster: c.replica.clusterID(),
+		Code: wire.CodeOK, Version: c.hello.Version, Server: c.me, TimeoutMS: c.hello.TimeoutMS, Zxid: c.replica.zxid(),
+		Capabilities: capabilities, Limits: wire.DefaultLimits(), Cluster: c.replica.clusterID(),
 	})
 	return true
 }
@@ -200,7 +232,7 @@ func (c *conn) finishHandshake(e *state.Effect) {
 		return
 	}
 	if c.principal.Who().User == "" && st.Access().Required() && !traits.authAfterAttach && c.principal.Fixed == nil {
-		c.goodbyeLocked(wire.CodeBusy, "the cluster now requires a login; reconnect")
+		c.goodbyeLocked(wire.CodeBusy, loginNowRequiredDetail)
 		return
 	}
 	if r := c.conns.bind(c, e.Session); r != nil {

@@ -12,9 +12,12 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/internal/test/support/bubble"
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
 	"github.com/coxswain-io/coxswain/recipes"
+	"github.com/coxswain-io/coxswain/server"
+	"github.com/coxswain-io/coxswain/server/servertest"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
@@ -124,6 +127,38 @@ func TestLargeKeyedRetryIsNotReplicated(t *testing.T) {
 			})
 		})
 	}
+}
+
+// At the newest level the proposing server hashes a large write, and below it every server does.
+func TestLargeKeyedRetryIsRecognizedAcrossRaise(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 3, func(c *server.Config) { c.HoldLevel = true })
+		c := cluster.Client(t)
+		create := func(key string, value []byte) (path string, err error) {
+			path, _, err = c.Create(client.WithIdempotencyKey(t.Context(), key), "/large-", value, client.Sequential())
+			return path, err
+		}
+		paths := map[string]string{}
+		for _, key := range []string{"before", "after"} {
+			var err error
+			if paths[key], err = create(key, megabyte); err != nil {
+				t.Fatal(err)
+			}
+			if err := cluster.Server(0).RaiseLevel(t.Context(), uint64(feature.Fingerprints)); err != nil {
+				t.Fatal(err)
+			}
+			cluster.Agree()
+		}
+		for key, want := range paths {
+			if path, err := create(key, megabyte); path != want || err != nil {
+				t.Errorf("retrying %q created %q, want %q: %v", key, path, want, err)
+			}
+			if _, err := create(key, megabyte[1:]); !errors.Is(err, client.ErrKeyReused) {
+				t.Errorf("another value under %q: %v", key, err)
+			}
+		}
+		cluster.Agree()
+	})
 }
 
 // No attempt lasts long enough to send the whole value.

@@ -37,7 +37,7 @@ func (c *conn) readRequests() {
 			c.requestBarrier()
 			c.flush()
 			heard = false
-			if c.stale && !c.resetIdleTimeout() || !c.reserveFrame() {
+			if c.sessionless && !c.resetIdleTimeout() || !c.reserveFrame() {
 				return
 			}
 		}
@@ -77,11 +77,28 @@ func (c *conn) heartbeat() bool {
 	if closing {
 		return false
 	}
+	if c.sessionless {
+		return c.checkQuorum()
+	}
 	if !c.lease.Hear(id, attempt, c.now()) && !c.hearLate(id, attempt) {
 		c.disconnect(wire.CodeNoLease, "this server's lease has expired, or the session has timed out: reconnect to any server")
 		return false
 	}
 	return true
+}
+
+// checkQuorum sends a sessionless client to another server if this one is cut off, as the lease does
+// for sessions. A client whose read is stuck at a barrier keeps pinging, and so gets here.
+func (c *conn) checkQuorum() bool {
+	switch {
+	case c.raft.DiskStalled():
+		c.disconnect(wire.CodeNoLease, diskStalledDetail)
+	case c.freshness.stalled():
+		c.disconnect(wire.CodeNoLease, cutOffDetail)
+	default:
+		return true
+	}
+	return false
 }
 
 // hearLate delays a request while the server's lease renewal is late but within its grace period,

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/core/state"
 	"github.com/coxswain-io/coxswain/internal/service/audit"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
@@ -35,15 +36,17 @@ type proposal struct {
 
 	// For large writes.
 	key    wire.Idempotency
+	hash   state.Fingerprint
 	repeat []byte  // the reply that is recorded under key
 	upload *upload // nil unless the write is held
 }
 
 // handleWrite queues and proposes the write in c.request. Like the other handle methods, it returns
-// false if c is closing.
-func (c *conn) handleWrite(p pending, body []byte) bool {
+// false if c is closing. hash is as in [state.Batch.WriteHashed].
+func (c *conn) handleWrite(p pending, body []byte, hash state.Fingerprint) bool {
 	c.awaitAudit(c.request)
 	w := c.newProposal(&p, body)
+	w.hash = hash
 	c.omitUnusedPayload(&w)
 	c.mu.Lock()
 	if c.queue.reads > readsBeforeWriteMax || c.queue.reads > 0 && c.queue.lastBulky > c.queue.estimated {
@@ -137,7 +140,7 @@ func (c *conn) encode(b *batch, w *proposal) {
 	case !c.protocol.traits().resendsWrites:
 		b.Commands.WriteBrief(w.session, w.attempt, w.code, w.body)
 	default:
-		b.Commands.Write(w.session, w.attempt, w.code, w.body)
+		b.Commands.WriteHashed(w.session, w.attempt, w.code, w.body, w.hash)
 	}
 	if w.closes {
 		c.heldClose.Store(nil)

@@ -7,6 +7,8 @@ import (
 	"github.com/coxswain-io/coxswain/wire"
 )
 
+const cutOffDetail = "this server is cut off from the quorum: use another server"
+
 // expireSilent proposes the expiry of sessions that have timed out. If the lease is not being
 // renewed, it sends all clients to other servers.
 func (h *housekeeper) expireSilent(now session.Mono) {
@@ -62,7 +64,7 @@ func (h *housekeeper) disconnectIfUnavailable(now session.Mono, covered bool) {
 	} else if !covered && !h.lease.Overdue(now, h.leaseGrace()) {
 		for _, c := range h.conns.allBound() {
 			h.leaseLapsed()
-			c.disconnect(wire.CodeNoLease, "this server is cut off from the quorum: use another server")
+			c.disconnect(wire.CodeNoLease, cutOffDetail)
 		}
 	}
 }

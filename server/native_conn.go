@@ -8,6 +8,8 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/internal/ports/native"
 	"github.com/coxswain-io/coxswain/internal/ports/native/wrongport"
+	"github.com/coxswain-io/coxswain/internal/schema/feature"
+	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/wire"
 	"github.com/coxswain-io/coxswain/znode"
@@ -76,6 +78,8 @@ func (c *nativeConn) serve(body []byte) bool {
 		return false
 	case c.stale && (req.Seq != 0 || err == nil && (!req.Kind.Stale() || req.Watch || req.Kind.Read() && req.Level != wire.Session)):
 		return c.handleRejected(pending{xid: req.Xid}, wire.CodeBadArguments, "without a session, only reads at consistency level 1 (local state) are allowed, and no watches")
+	case c.sessionless && (req.Seq != 0 || err == nil && (req.Watch || !req.Kind.Read() && req.Kind != wire.Ping)):
+		return c.handleRejected(pending{xid: req.Xid}, wire.CodeBadArguments, "writes and watches need a session")
 	case req.Seq != 0 && (req.Kind.Write() || !req.Known()):
 		if code, detail := c.vetoWrite(c.principal.Who(), req); code != wire.CodeOK {
 			return c.rejectWrite(req, code, detail)
@@ -89,8 +93,12 @@ func (c *nativeConn) serve(body []byte) bool {
 		if c.needsSuperUser(req) {
 			return c.rejectQuotaRequest(req)
 		}
+		var hash state.Fingerprint // computed once here, instead of in Apply on every server
+		if err == nil && req.Idempotency.Key != "" && len(body) > bulk.SmallBytesMax && c.replica.level() >= feature.Fingerprints {
+			hash = state.RequestFingerprint(c.id, req)
+		}
 		// Even an invalid write must consume its sequence number.
-		return c.handleWrite(pending{xid: req.Xid}, body)
+		return c.handleWrite(pending{xid: req.Xid}, body, hash)
 	case err != nil:
 		code, detail := state.RefusalOf(err)
 		return c.handleRejected(pending{xid: req.Xid}, code, detail)
@@ -121,7 +129,7 @@ func (c *nativeConn) tooLarge(f *wire.FrameTooLarge) bool {
 		c.disconnect(wire.CodeMarshalling, detail)
 		return false
 	}
-	if seq == 0 || c.stale {
+	if seq == 0 || c.sessionless {
 		return c.handleRejected(pending{xid: xid}, wire.CodeTooLarge, detail)
 	}
 	c.request.Reset()
@@ -133,7 +141,7 @@ func (c *nativeConn) tooLarge(f *wire.FrameTooLarge) bool {
 // later writes could not be applied.
 func (c *nativeConn) rejectWrite(req *wire.Request, code wire.Code, detail string) bool {
 	header := wire.AppendBareHeader(nil, req.Kind, req.Xid, req.Seq, req.Ack)
-	return c.handleWrite(pending{xid: req.Xid, rejection: &rejection{code: code, detail: detail, numbered: true}}, header)
+	return c.handleWrite(pending{xid: req.Xid, rejection: &rejection{code: code, detail: detail, numbered: true}}, header, state.Fingerprint{})
 }
 
 func (c *nativeConn) appendWelcome(out []byte, w *wire.Welcome) []byte {
@@ -174,11 +182,11 @@ func (c *nativeConn) appendWriteResult(out []byte, p *pending, e *state.Effect) 
 
 func (c *nativeConn) appendReadResult(out []byte, req *wire.Request, _ responseForm) (_ []byte, code wire.Code, complete bool) {
 	st := c.replica.locked()
+	if c.sessionless && st.emptied {
+		c.goodbyeLocked(wire.CodeNoQuorum, loadingDetail)
+		return out, wire.CodeOK, true
+	}
 	if c.stale {
-		if st.emptied {
-			c.goodbyeLocked(wire.CodeNoQuorum, loadingDetail)
-			return out, wire.CodeOK, true
-		}
 		out = wire.AppendAge(out, c.freshness.ageMS())
 	}
 	if e := c.supersededRead(req); e != nil {

@@ -185,7 +185,7 @@ func (c *zookeeperConn) dispatch(a zookeeper.Action, p pending, bytes int) bool 
 			c.client.GiveBack()
 			return c.handleRejected(p, wire.CodeNoSpace, observerFullDetail)
 		}
-		return c.handleWrite(p, a.Write)
+		return c.handleWrite(p, a.Write, state.Fingerprint{})
 	case zookeeper.Authenticate:
 		return c.addAuth(a)
 	case zookeeper.SASL:

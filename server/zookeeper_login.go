@@ -138,7 +138,7 @@ func (c *zookeeperConn) extendIdentity(a zookeeper.Action, ids []access.ID, logI
 		return c.acknowledgeLocally(a)
 	}
 	c.request.Seq = a.Seq
-	return c.handleWrite(pending{xid: c.request.Xid, form: responseForm{a.Form}, identity: &who}, nil)
+	return c.handleWrite(pending{xid: c.request.Xid, form: responseForm{a.Form}, identity: &who}, nil, state.Fingerprint{})
 }
 
 // loginPriority returns c's memory budget priority when a login moves it to a namespace. Resumed

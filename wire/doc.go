@@ -78,7 +78,8 @@
 // ignores the remaining fields and responds with VersionMismatch and its own version. capabilities
 // is a bit set of optional features. A feature is enabled if both sides set its bit, and unknown
 // bits are ignored. The only feature that a client with a session can request is CanReportHidden
-// (value 1). The value 4 is reserved. CanReplayOneShots (value 8) is set only by servers.
+// (value 1). The value 4 is reserved. CanReplayOneShots (value 8) is set only by servers. A client
+// that only reads can request CanOmitSession (value 16), and may then get session ID 0.
 //
 // A nonzero code rejects the client, and the server closes the connection. The code's class tells
 // the client what to do, and detail explains why. zxid is the zxid of the attachment, and is at

@@ -57,6 +57,12 @@ const CanListWatchers Capabilities = 2
 // server sets this bit regardless of the Hello, even in a [Welcome] that rejects the client.
 const CanReplayOneShots Capabilities = 8
 
+// CanOmitSession, in a [Hello] for a new session, says that the client only reads and sets no watch
+// (BadArguments). The server then opens no session, which saves two commits: its [Welcome] has this
+// bit and session ID 0. Reads at every level behave as they do in a new session. The server closes
+// a connection that is idle for the timeout. Older servers ignore the bit and open a session.
+const CanOmitSession Capabilities = 16
+
 // Cluster is a cluster's random identity, or zero if it has none.
 type Cluster [16]byte
 

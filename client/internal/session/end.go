@@ -58,7 +58,7 @@ func (s *Session) SetExporting(yes bool) { s.exporting = yes }
 // Expire handles termination of the session by the service. If [Config].Renewal allows it, a new
 // session follows; otherwise the state is final.
 func (s *Session) Expire(err error) {
-	if s.state.Final() || s.id == 0 && !s.displaced {
+	if s.state.Final() || s.id == 0 && !s.omitted && !s.displaced {
 		return
 	}
 	if s.config.Renewal == RenewIfSafe && s.closing == nil && s.obstacle == "" {

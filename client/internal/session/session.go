@@ -16,6 +16,9 @@ type Config struct {
 	Renewal Renewal       // whether to open a new session when the service ends the current one
 	Stale   bool          // read without a session; ID is 0 and State reflects the connection
 
+	// ReadOnly lets the server omit the session; see [wire.CanOmitSession]. ID is then 0.
+	ReadOnly bool
+
 	// Takeover is the session of another process to continue. The zero value opens a new session.
 	Takeover Takeover
 }
@@ -88,6 +91,7 @@ type identity struct {
 	cluster  wire.Cluster // the session's cluster; zero if unknown
 	limits   wire.Limits
 	owned    owned
+	omitted  bool // the server has accepted the client without a session; see [Config].ReadOnly
 
 	// attemptBase is added to the number of each connection attempt. It is nonzero after this
 	// process has taken over the session, because its attempt numbers must then exceed those of the
@@ -139,9 +143,13 @@ func (s *Session) Hello(now time.Time) *wire.Hello {
 	if s.lasting() {
 		attempt = 0 // the server chooses the attempt number
 	}
+	capabilities := wire.CanReportHidden
+	if s.config.ReadOnly {
+		capabilities |= wire.CanOmitSession
+	}
 	return &wire.Hello{
 		Version:      s.version(),
-		Capabilities: wire.CanReportHidden,
+		Capabilities: capabilities,
 		SessionID:    s.id,
 		Password:     s.password,
 		TimeoutMS:    s.config.Timeout.Milliseconds(),
@@ -150,6 +158,9 @@ func (s *Session) Hello(now time.Time) *wire.Hello {
 		Name:         s.config.Name,
 	}
 }
+
+// Sessionless reports whether the client reads without a session.
+func (s *Session) Sessionless() bool { return s.config.Stale || s.omitted }
 
 // lasting reports whether the session is shared with other processes.
 func (s *Session) lasting() bool { return s.config.Takeover.Lasting && s.id == s.config.Takeover.ID }
@@ -193,10 +204,11 @@ func (s *Session) isOutdated(w *wire.Welcome) bool {
 // and all pending calls.
 func (s *Session) Welcome(w *wire.Welcome, now time.Time) error {
 	s.at(now)
+	omitted := s.config.ReadOnly && w.Capabilities&wire.CanOmitSession != 0
 	switch {
 	case s.state.Final():
 		return s.ended
-	case s.id != 0 && differ(s.cluster, w.Cluster) && !w.Cluster.Related(s.cluster):
+	case differ(s.cluster, w.Cluster) && (s.omitted || s.id != 0 && !w.Cluster.Related(s.cluster)):
 		return &OtherCluster{Own: s.cluster, Reached: w.Cluster}
 	case s.id == 0 && s.config.Renewal == RenewIfSafe && differ(s.home, w.Cluster):
 		return &OtherCluster{Own: s.home, Reached: w.Cluster}
@@ -213,10 +225,10 @@ func (s *Session) Welcome(w *wire.Welcome, now time.Time) error {
 			s.foreign = s.attemptBase != 0
 		}
 		return &Rejection{w.Code, w.Detail}
-	case w.Version != s.version() || (w.SessionID == 0) != s.config.Stale || s.id != 0 && w.SessionID != s.id:
+	case w.Version != s.version() || (w.SessionID == 0) != (s.config.Stale || omitted) || s.id != 0 && w.SessionID != s.id:
 		return fmt.Errorf("unexpected welcome: protocol version %d, session %v", w.Version, w.SessionID)
 	case s.id == 0:
-		s.id, s.password = w.SessionID, w.Password
+		s.id, s.password, s.omitted = w.SessionID, w.Password, omitted
 	case s.unnumbered:
 		// Number this process's writes from the last sequence number that the server reports. The
 		// session's previous owner has received its replies or stopped waiting for them.

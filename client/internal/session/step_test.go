@@ -155,6 +155,41 @@ func TestStaleClientDatesItsReads(t *testing.T) {
 	check(t, "required zxid", hello.LastZxid, 0)
 }
 
+func omitSession(w *wire.Welcome) {
+	w.SessionID, w.Cluster, w.Zxid = 0, wire.Cluster{1}, 9
+	w.Capabilities |= wire.CanOmitSession
+}
+
+func TestReadOnlyClientOpensSessionOnOlderServer(t *testing.T) {
+	h := newHarness(t, Config{ReadOnly: true})
+	check(t, "welcome", h.welcome(omitSession), nil)
+	check(t, "sessionless", h.Sessionless(), true)
+	read := h.submit(wire.Get)
+	h.Disconnected(errSilent, h.now)
+	hello := h.Hello(h.now)
+	check(t, "capability", hello.Capabilities&wire.CanOmitSession, wire.CanOmitSession)
+	check(t, "required zxid", hello.LastZxid, 9)
+	h.connect() // ignores the capability
+	check(t, "session", h.ID(), 7)
+	check(t, "sessionless", h.Sessionless(), false)
+	check(t, "resent read", h.queue.head(), read)
+}
+
+func TestReadOnlyClientStaysInItsCluster(t *testing.T) {
+	h := newHarness(t, Config{ReadOnly: true})
+	check(t, "welcome", h.welcome(omitSession), nil)
+	h.Disconnected(errSilent, h.now)
+	err := h.welcome(func(w *wire.Welcome) { omitSession(w); w.Cluster = wire.Cluster{2} })
+	_, other := err.(*OtherCluster)
+	check(t, "other cluster", other, true)
+	h.Displace(err)
+	check(t, "state", h.state, Expired)
+}
+
+func TestWritingClientRejectsOmittedSession(t *testing.T) {
+	check(t, "accepted", newHarness(t, Config{}).welcome(omitSession) == nil, false)
+}
+
 func TestFullWindowHoldsBackReadsOnlyBehindWrites(t *testing.T) {
 	h := connected(t)
 	h.limits.Window = 1

@@ -32,5 +32,16 @@ type Hooks[Client, Op, ReadOption, Entry any] struct {
 	ReadyItems ReadOption
 }
 
+type readOnlyKey struct{}
+
+// WithReadOnly returns a context with which client.Dial opens no session, unless the server requires
+// one. The client must not write or set a watch.
+func WithReadOnly(ctx context.Context) context.Context {
+	return context.WithValue(ctx, readOnlyKey{}, true)
+}
+
+// IsReadOnly reports whether ctx derives from [WithReadOnly].
+func IsReadOnly(ctx context.Context) bool { return ctx.Value(readOnlyKey{}) != nil }
+
 // A Read resolves req.Path, sends req, and passes the result to decode.
 type Read func(ctx context.Context, req *wire.Request, decode func(result []byte) error) error
