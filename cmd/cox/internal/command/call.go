@@ -56,7 +56,7 @@ func (s *shell) newCall(v *Verb, words []parse.Word) (*Call, error) {
 		return nil, v.Misuse("%s needs a subcommand: %s", v.Name, parse.Enumerate(v.subcommandNames(), "or"))
 	}
 	c := &Call{Command: command, verb: v, Words: operations, Timeout: s.timeout, shell: s, Out: s.out}
-	if s.stale && v.ReadOnly != nil && v.ReadOnly(c) {
+	if s.stale && c.readOnly() {
 		c.SetStale()
 	} else if s.stale {
 		c.ReadStale()

@@ -10,6 +10,7 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/endpoint"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/run"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/watchset"
+	"github.com/coxswain-io/coxswain/internal/clientside/bridge"
 	"github.com/coxswain-io/coxswain/internal/clientside/plumbing"
 	"github.com/coxswain-io/coxswain/recipes"
 	"github.com/coxswain-io/coxswain/wire"
@@ -20,11 +21,15 @@ import (
 func (c *Call) Endpoint() *endpoint.Endpoint { return &c.shell.Endpoint }
 
 // Client returns the client of the shell's session, opening the session if necessary. With --level
-// stale it instead returns a sessionless client that lasts only for this command.
+// stale it instead returns a sessionless client that lasts only for this command. A single command
+// that only reads needs no session either.
 func (c *Call) Client() (cl *client.Client, err error) {
 	ctx, cancel := c.RequestContext()
 	defer cancel()
 	if !c.Stale() {
+		if !c.needsSession() {
+			ctx = bridge.WithReadOnly(ctx)
+		}
 		if cl, err = c.shell.connect(ctx); err == nil {
 			c.warnOfMirroredAccess(ctx)
 		}
@@ -42,6 +47,17 @@ func (c *Call) Client() (cl *client.Client, err error) {
 	}
 	return c.shell.enter(ctx, c.stale)
 }
+
+// needsSession reports whether cox may write, watch or print its session, in this command or a later
+// one. A command that renews its session does so in order to keep watching.
+func (c *Call) needsSession() bool {
+	if !c.Single() || c.SharesSession() || c.shell.renew || c.Name() == "sessions" {
+		return true
+	}
+	return !c.PlainRead() && !c.readOnly() && c.Name() != "sync"
+}
+
+func (c *Call) readOnly() bool { return c.verb.ReadOnly != nil && c.verb.ReadOnly(c) }
 
 // ClientWithin returns the client for a command that will wait for other sessions until ctx is
 // done. It gives up connecting after the request timeout or at ctx's deadline, whichever is sooner,
@@ -79,7 +95,7 @@ func (c *Call) WholeCluster() (*client.Client, error) {
 // mirror copies from another cluster, where the change should be made instead. The server does not
 // reject all such changes: it accepts revocations.
 func (c *Call) warnOfMirroredAccess(ctx context.Context) {
-	if !c.verb.ChangesAccess || c.verb.ReadOnly != nil && c.verb.ReadOnly(c) || c.mirrorsChecked {
+	if !c.verb.ChangesAccess || c.readOnly() || c.mirrorsChecked {
 		return
 	}
 	c.mirrorsChecked = true

@@ -28,8 +28,8 @@ type Verb struct {
 	Subcommands []*Verb
 
 	Run func(*Call) error // nil if a subcommand is required
-	// ReadOnly reports whether a call only reads, so that cox -r can make it use stale reads even
-	// though the verb has no --level option. It may be nil, which means false.
+	// ReadOnly reports whether a call only reads, even though the verb has no --level option. Such a
+	// call needs no session, and cox -r makes it use stale reads. It may be nil, which means false.
 	ReadOnly func(*Call) bool
 	// TimeoutPerRequest applies --timeout to each request instead of the whole command. It is set
 	// for verbs that make many requests or wait for the user.

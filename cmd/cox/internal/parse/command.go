@@ -170,10 +170,14 @@ func (c *Command) Level() ([]client.ReadOption, error) {
 // ReadStale makes a read command use --level stale, unless it needs a session or its options select
 // another level.
 func (c *Command) ReadStale() {
-	reads := slices.ContainsFunc(c.syntax.Options, func(o Option) bool { return o.Long == level.Long })
-	if reads && c.syntax.Name != "getEphemerals" && !c.Has(level.Long) && !c.Has(atLeast.Long) && !c.Has(Watch.Long) {
+	if c.PlainRead() && c.syntax.Name != "getEphemerals" && !c.Has(level.Long) && !c.Has(atLeast.Long) {
 		c.SetStale()
 	}
+}
+
+// PlainRead reports whether the command accepts the [Freshness] options, and sets no watch.
+func (c *Command) PlainRead() bool {
+	return slices.ContainsFunc(c.syntax.Options, func(o Option) bool { return o.Long == level.Long }) && !c.Has(Watch.Long)
 }
 
 // SetStale makes the command read at level stale.
