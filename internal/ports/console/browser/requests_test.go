@@ -29,6 +29,7 @@ func (p *tab) loseResponse() {
 	p.until(`document.body.dataset.held`)
 	evaluate[bool](p, `delete document.body.dataset.held && lose()`)
 	p.shows("The request may still take effect.")
+	p.until(`document.body.dataset.freshness === "current"`) // the notice can cover a button
 }
 
 func TestDialogCannotBeDismissedWhileItWaits(t *testing.T) {
