@@ -3,6 +3,7 @@ package browser
 import (
 	"testing"
 
+	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/coxswain-io/coxswain/recipes"
@@ -96,7 +97,7 @@ func TestEditorRecognizesItsOwnLostSave(t *testing.T) {
 			p.until(`document.querySelectorAll(".editor button:disabled").length === 2`)
 			p.loseResponse()
 			p.fill("textarea", c.second)
-			p.click("Save")
+			p.do(chromedp.KeyEvent(kb.Enter, chromedp.KeyModifiers(kb.ModifierCtrl))) // a notice can cover Save
 			p.until(`!document.querySelector("textarea")`)
 			wantData(t, other, path, c.want)
 		})
