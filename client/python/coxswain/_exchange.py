@@ -6,7 +6,7 @@ import math
 import re
 import ssl
 from enum import Enum
-from typing import Protocol
+from typing import Literal, Protocol
 
 from ._outcomes import Cause
 from ._runtime import Pacer, settle
@@ -28,6 +28,10 @@ class Lane(Enum):
     LONG = "waits and event streams"
 
     __hash__ = object.__hash__  # Enum's is several times slower
+
+
+# A request shares a bundle only with its own kind, so that no read waits for a write or a quorum.
+Kind = Literal["read", "stale", "write"]
 
 
 class Failure(Exception):
@@ -67,6 +71,7 @@ class Exchange:
     connection: Connection | None = None
     dedicated = False  # it counts against the connections of its lane
     sent = False  # the server may have received the request
+    kind: Kind | None = None  # set if it may be bundled
     status = 0
     complete = False
     failure: Failure | None = None
@@ -104,6 +109,15 @@ class Exchange:
     @property
     def streaming(self) -> bool:
         return self.stream and self.status > 0
+
+    def note_sent(self) -> None:
+        self.sent = True
+
+    def respond(self, status: int, headers: dict[str, str], body: bytes) -> None:
+        """Complete it with a whole response."""
+        if not self.ended:
+            self.status, self.headers, self._chunks, self.complete = status, headers, [body], True
+            self._wake()
 
     def begin(self, status: int) -> None:
         self.status = status

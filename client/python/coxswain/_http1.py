@@ -20,7 +20,8 @@ class Http1(Dialed):
     def send(self, exchange: Exchange) -> None:
         self._exchange = exchange
         self._requests += 1
-        exchange.connection, exchange.sent = self, True
+        exchange.connection = self
+        exchange.note_sent()
         fields = "".join([f"{name}: {value}\r\n" for name, value in exchange.fields.items()])
         body = exchange.body or b""
         if exchange.method != "GET":

@@ -20,6 +20,7 @@ from collections import deque
 from collections.abc import Callable, Coroutine
 from typing import Any
 
+from ._bundle import Bundler
 from ._dialer import Dialer
 from ._direct import Direct
 from ._exchange import ABORTED, IDLE_MAX, Exchange, Failure, Lane, failure_of
@@ -75,6 +76,7 @@ class Link:
         self.direct: Direct | None = None  # once an address has accepted a connection
         self._settings, self._probe = settings, probe
         self._loop = asyncio.get_running_loop()
+        self._bundler = Bundler(self)
         self._closed = False
         self._exchanges: set[Exchange] = set()
         self._busy = dict.fromkeys(Lane, 0)
@@ -109,6 +111,11 @@ class Link:
         """Whether a request waits for a queue item. Unlike a lock's waiter, it has no stored place."""
         return any(e.lane is Lane.LONG and e.target.startswith("/v1/queues/") for e in self._exchanges)
 
+    @property
+    def free(self) -> bool:
+        """Whether a connection for short requests is available."""
+        return self._busy[Lane.SHORT] < CONNECTIONS[Lane.SHORT]
+
     def start(self, exchange: Exchange) -> None:
         """Send exchange once a connection is available. The caller must call finish."""
         self._exchanges.add(exchange)
@@ -117,10 +124,21 @@ class Link:
                 self._idle_timer.cancel()
             self._ticked = time.monotonic()
             self._timer = self._loop.call_later(TICK, self._tick)
+        if exchange.kind:
+            self._bundler.add(exchange)
+        else:
+            self._dispatch(exchange)
+
+    def send(self, exchange: Exchange) -> None:
+        """Send a bundle, or an exchange that has started but shares none."""
+        self._exchanges.add(exchange)
         self._dispatch(exchange)
 
     def finish(self, exchange: Exchange) -> None:
-        self._exchanges.discard(exchange)
+        if exchange not in self._exchanges:
+            return
+        self._exchanges.remove(exchange)
+        self._bundler.remove(exchange)
         exchange.fail(ABORTED)
         connection, lane = exchange.connection, exchange.lane
         if connection:
@@ -137,6 +155,7 @@ class Link:
             self._busy[lane] -= 1
             while self._queued[lane] and self._busy[lane] < self._size(lane):
                 self._dispatch(self._queued[lane].popleft())
+            self._bundler.flush_soon()
 
     def reconnect(self) -> None:
         """Replace the connections that are not in use. A load balancer may then choose another server."""
@@ -258,7 +277,7 @@ class Link:
             return
         self.direct = self.direct or Direct(self.dialer.authority, self._connect_blocking)
         if exchange.unwanted or not connection.usable:
-            exchange.fail(Failure("broken", "the connection was closed"))
+            exchange.fail(ABORTED if exchange.unwanted else Failure("broken", "the connection was closed"))
             connection.close()
         else:
             exchange.silence = 0

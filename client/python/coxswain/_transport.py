@@ -26,7 +26,7 @@ from ._credentials import Rejections, Reloader
 from ._dialer import host_of
 from ._direct import enter_loop, in_caller
 from ._errors import AuthFailed, BadRequest, Closed, Error, OutcomeUnknown, Unavailable, from_problem
-from ._exchange import Exchange, Failure, Lane
+from ._exchange import Exchange, Failure, Kind, Lane
 from ._link import Link
 from ._nearest import PATIENCE, TRIAL_MIN, Rotation, Survey
 from ._outcomes import after_failure, after_response
@@ -35,8 +35,9 @@ from ._runner import cancel_if_interrupted
 from ._runtime import Pacer, in_thread, now
 from ._settings import Settings
 from ._state import States, log
-from ._values import Json
+from ._values import MEDIA_ATTACHED, Json, parse_attached
 
+ACCEPT = f"{MEDIA_ATTACHED}, application/json;q=0.9"
 ATTEMPT_TIMEOUT = 3.0  # doubles with each timeout, for large values on slow links
 PROBE_INTERVAL = 2.0  # detects a silent server while only streams and waits are open
 RESPONSIVE = 1.0  # a server that has responded this recently is slow rather than silent
@@ -65,6 +66,8 @@ class Request:
     """Retry without a time limit, once any server has been reached."""
     releases: bool = False
     """Outlast an expired certificate, because the session may survive it and would keep the node."""
+    kind: Kind | None = None
+    """Set if it may share an HTTP request with others of its kind, provided that it is small."""
     lane: Lane = Lane.SHORT
     attempt_timeout: float | None = None
     """A fixed timeout, for renewals."""
@@ -233,7 +236,7 @@ class Transport:
                 return response
             await enter_loop()
         # The slots also bound the keys that the cluster stores.
-        async with Slot(self._concurrency.requests, request.small) as slot:
+        async with Slot(self._concurrency.requests, request.small, bool(request.kind)) as slot:
             done = self.number(request)
             try:
                 return (await self._open(request, stream=False, slot=slot))[0]
@@ -249,7 +252,7 @@ class Transport:
             await enter_loop()
         if request.method != "GET" or request.starts_watch or request.wait:
             return (await self._open(request, stream=False))[0]
-        async with Slot(self._concurrency.requests, request.small) as slot:
+        async with Slot(self._concurrency.requests, request.small, bool(request.kind)) as slot:
             return (await self._open(request, stream=False, slot=slot))[0]
 
     async def events(self, request: Request) -> AsyncGenerator[tuple[str | None, Json]]:
@@ -323,8 +326,8 @@ class Transport:
             if request.replays_wait or (is_waiter and failures):  # a replay uses the short lane
                 slots = self._concurrency.replays
             async with Slot(slots, request.small) if slots else nullcontext(slot) as used:
-                extra = used is not None and used.kind == "extra"
-                attempt, first = first or await self._attempt(request, stream, timeouts, extra), None
+                fresh = None if failures and used is slot else used
+                attempt, first = first or await self._attempt(request, stream, timeouts, fresh), None
             try:
                 body = _body_of(attempt.exchange)
             except Failure as failure:
@@ -348,30 +351,35 @@ class Transport:
         return math.inf if request.persistent and self._reached else request.created + self._allowed(request)
 
     def _new_attempt(
-        self, link: Link, request: Request, stream: bool, timeouts: int, extra: bool = False
+        self, link: Link, request: Request, stream: bool, timeouts: int, slot: Slot | None = None
     ) -> _Attempt:
         query = [_parameter(k, v) for k, v in request.query.items() if v is not None and v is not False]
         if self.settings.namespace:
             query.append(_parameter("namespace", self.settings.namespace))
         if request.wait:
             query.append(f"wait={math.ceil(request.wait * 1000)}ms")
-        fields = {"Accept": "application/json", **request.headers}
+        fields = {"Accept": ACCEPT, **request.headers}
         if self.settings.authorization:
             fields["Authorization"] = self.settings.authorization
         lane = Lane.LONG if stream or request.wait else request.lane
-        if extra and lane is Lane.SHORT:
+        slots = self._concurrency.requests
+        if slot and slot.kind == "extra" and (slots.distant or not slot.bundles) and lane is Lane.SHORT:
             lane = Lane.EXTRA
         limit = request.wait + (request.attempt_timeout or min(ATTEMPT_TIMEOUT * 2 ** min(timeouts, 4), 30))
         target = f"{request.path}?{'&'.join(query)}"
         exchange = Exchange(lane, request.method, target, fields, request.body, limit, stream)
         if lane is Lane.LONG:
             exchange.pacer = self.pacer
+        elif lane is Lane.SHORT and slot and slot.bundles and slots.calm:
+            exchange.kind = request.kind
         exchange.give_up = max(self._give_up(request), time.monotonic()) + request.wait
         request.wait = 0
         return _Attempt(link, exchange, self.settings.credentials(), now())
 
-    async def _attempt(self, request: Request, stream: bool, timeouts: int, extra: bool = False) -> _Attempt:
-        """Send request once, and wait for its response or failure."""
+    async def _attempt(
+        self, request: Request, stream: bool, timeouts: int, slot: Slot | None = None
+    ) -> _Attempt:
+        """Send request once, and wait for its response or failure. slot is passed on its first use."""
         if cancel_if_interrupted():
             await asyncio.sleep(0)  # raises the cancellation
         if self.closed:
@@ -381,7 +389,7 @@ class Transport:
         if self._link and time.monotonic() >= self._certificate_due:
             self._certificate_due = math.inf
             self.spawn(self._renew_certificate(self._link))
-        attempt = self._new_attempt(self._current_link(), request, stream, timeouts, extra)
+        attempt = self._new_attempt(self._current_link(), request, stream, timeouts, slot)
         link, exchange, survey = attempt.link, attempt.exchange, self._survey
         link.start(exchange)
         try:
@@ -707,6 +715,8 @@ def _body_of(exchange: Exchange) -> Json:
     if exchange.status >= 300:
         return _problem_of(exchange.status, body)
     try:
+        if exchange.headers.get("content-type") == MEDIA_ATTACHED:
+            return parse_attached(body)
         return None if exchange.status == 204 else json.loads(body.decode())
     except ValueError:
         raise Failure("broken", f"the response is not from coxswain's HTTP port: {body[:80]!r}") from None

@@ -10,6 +10,8 @@ from typing import Any, Literal
 Json = Any
 Data = bytes | str
 
+MEDIA_ATTACHED = "application/vnd.coxswain.attached"  # a line of JSON, followed by its large values
+
 
 def to_bytes(data: Data) -> bytes:
     if not isinstance(data, bytes | bytearray | memoryview | str):
@@ -29,7 +31,22 @@ def if_match(mzxid: int | None) -> dict[str, str]:
     return {} if mzxid is None else {"If-Match": f'"{mzxid:#x}"'}
 
 
+def parse_attached(content: bytes) -> Json:
+    """Parse a response of the type MEDIA_ATTACHED, and replace each attached size with its value."""
+    at = content.index(b"\n") + 1
+    body = json.loads(content[:at])
+    for each in body.get("items", [body]):
+        if size := each.get("attached"):
+            each["attached"] = content[at : at + size]
+            at += size
+    if at != len(content):
+        raise ValueError("the values do not have the declared sizes")
+    return body
+
+
 def data_of(body: Json) -> bytes:
+    if "attached" in body:
+        return bytes(body["attached"])
     return base64.b64decode(body["base64"]) if "base64" in body else str(body.get("text", "")).encode()
 
 

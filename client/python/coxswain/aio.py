@@ -56,6 +56,8 @@ __all__ = ["Cache", "Client", "Hold", "Item", "Lock", "Partition", "RateLimiter"
 
 Library = Literal["kazoo", "curator", "curator-rw", "curator-latch"]
 
+URL_KEY_MAX = 256  # proxies limit the length of a URL
+
 # What a forked child has inherited. Finalizing it would disturb the parent, which shares its sockets.
 _inherited: list[object] = []
 
@@ -133,7 +135,9 @@ class Client:
 
     async def get(self, path: str, *, stale: bool = False) -> Node:
         """Read a node. A stale read needs no quorum; any other is linearizable."""
-        return node_of(await self._read(node_resource("nodes", path), level="stale" if stale else None))
+        query = {"level": "stale"} if stale else {}
+        request = Request("GET", node_resource("nodes", path), query, kind="stale" if stale else "read")
+        return node_of((await self._transport.call(request)).body)
 
     async def exists(self, path: str) -> Stat | None:
         try:
@@ -165,7 +169,8 @@ class Client:
     ) -> Stat:
         """Create a node or replace its data. With an mzxid or version, the node must exist and have it."""
         query = {"version": version, "parents": parents}
-        request = Request("PUT", node_resource("nodes", path), query, to_bytes(data), if_match(mzxid))
+        url = node_resource("nodes", path)
+        request = Request("PUT", url, query, to_bytes(data), if_match(mzxid), kind="write")
         written = await write(self._transport, request)
         return stat_of(written.body["stat"])
 
@@ -358,8 +363,7 @@ class Client:
         keep: float | None = None,
     ) -> str:
         """Add a job and return its ID, or the first job's if key makes it a duplicate. See op.enqueue."""
-        one = op.enqueue(queue, data, priority=priority, delay=delay, key=key, keep=keep)
-        return (await self._apply(one)).path
+        return (await self.try_enqueue(queue, data, priority=priority, delay=delay, key=key, keep=keep)).id
 
     async def try_enqueue(
         self,
@@ -372,9 +376,12 @@ class Client:
         keep: float | None = None,
     ) -> Enqueued:
         """Like enqueue, but also report whether the job was added, which a duplicate is not."""
-        result = await self._apply(
-            op.enqueue(queue, data, priority=priority, delay=delay, key=key, keep=keep)
-        )
+        options = op._enqueue_options(priority, delay, key, keep)
+        if key is None or (isinstance(key, str) and len(key) <= URL_KEY_MAX):
+            request = Request("POST", queue_resource(queue), options, to_bytes(data), kind="write")
+            added = (await write(self._transport, request)).body
+            return Enqueued(added["path"], "existed" not in added)
+        result = await self._apply(op._op("enqueue", to_bytes(data), queue=queue, **options))
         return Enqueued(result.path, not result.existed)
 
     async def cancel(self, queue: str, item_id: str, *, if_data: Data | None = None) -> None:

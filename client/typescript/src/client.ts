@@ -20,11 +20,13 @@ import { type InstanceOptions, Registration } from "./registration.js";
 import { Sessions } from "./session.js";
 import { type Options, Settings } from "./settings.js";
 import type { State } from "./state.js";
-import { Transport, nodeResource, recipeResource, resource } from "./transport.js";
+import { type Request, Transport, nodeResource, recipeResource, resource } from "./transport.js";
 import { checkOptions, ifMatch, instancesOf, leaderOf, nodeOf, parseClaims, statOf, toBytes } from "./values.js";
 import type { Claim, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, WatchEvent } from "./values.js";
-import { type Read, Watch, changes, follow, pages, readableTree, tree } from "./watch.js";
+import { Watch, changes, follow, pages, readableTree, tree } from "./watch.js";
 import { Worker } from "./worker.js";
+
+const urlKeyMax = 256; // proxies limit the length of a URL
 
 type Work<H, T> = (hold: H) => T | Promise<T>;
 
@@ -80,7 +82,7 @@ export class Client {
 
   /** Reads a node. A stale read needs no quorum; any other is linearizable. */
   async get(path: string, { stale, signal }: CallOptions & { stale?: boolean } = {}): Promise<Node> {
-    return nodeOf(await this.#read(nodeResource("nodes", path), { query: { level: stale && "stale" }, signal }));
+    return nodeOf(await this.#read(nodeResource("nodes", path), { query: { level: stale && "stale" }, kind: stale ? "stale" : "read", signal }));
   }
 
   async exists(path: string, options: CallOptions = {}): Promise<Stat | undefined> {
@@ -108,7 +110,7 @@ export class Client {
   async put(path: string, data: Data, options: CallOptions & { mzxid?: bigint; version?: number; parents?: boolean } = {}): Promise<Stat> {
     const { mzxid, version, parents, signal } = checkOptions(options, "mzxid version parents signal");
     const headers = ifMatch(mzxid);
-    const request = { method: "PUT", path: nodeResource("nodes", path), query: { version, parents }, body: toBytes(data), headers, signal };
+    const request: Request = { method: "PUT", path: nodeResource("nodes", path), query: { version, parents }, body: toBytes(data), headers, kind: "write", signal };
     return statOf((await this.#transport.write(request)).body.stat);
   }
 
@@ -268,13 +270,18 @@ export class Client {
   }
 
   /** Adds a job and returns its ID. If `key` makes it a duplicate, it returns the first job's ID instead. */
-  async enqueue(queue: string, data: Data, { signal, ...options }: CallOptions & op.EnqueueOptions = {}): Promise<string> {
-    return (await this.#apply(op.enqueue(queue, data, options), { signal })).path;
+  async enqueue(queue: string, data: Data, options: CallOptions & op.EnqueueOptions = {}): Promise<string> {
+    return (await this.tryEnqueue(queue, data, options)).id;
   }
 
   /** Like {@link enqueue}, but also reports whether the job was added, which a duplicate is not. */
   async tryEnqueue(queue: string, data: Data, { signal, ...options }: CallOptions & op.EnqueueOptions = {}): Promise<{ id: string; added: boolean }> {
-    const { path, existed } = await this.#apply(op.enqueue(queue, data, options), { signal });
+    const { priority, delay, key, keep } = (op.enqueue(queue, "", options).body as Json).enqueue;
+    const fitsURL = key === undefined || (typeof key === "string" && key.length <= urlKeyMax && key.isWellFormed());
+    const query = { priority: priority ?? undefined, delay, key, keep };
+    const { path, existed } = fitsURL
+      ? (await this.#transport.write({ method: "POST", path: queueResource(queue), query, body: toBytes(data), kind: "write", signal })).body
+      : await this.#apply(op.enqueue(queue, data, options), { signal });
     return { id: path, added: !existed };
   }
 
@@ -441,7 +448,7 @@ export class Client {
     return (await this.transaction([one], { signal })).results[0]!;
   }
 
-  async #read(path: string, read: Read): Promise<Json> {
+  async #read(path: string, read: Partial<Request>): Promise<Json> {
     return (await this.#transport.call({ method: "GET", path, ...read })).body;
   }
 }

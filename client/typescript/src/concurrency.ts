@@ -1,8 +1,9 @@
 // How many requests a client has in flight.
 //
 // The regular slots keep a nearby server busy. On a distant one, round trips limit the rate, so small
-// requests may also use extra slots. More requests would only harm a congested link or server, so an
-// extra slot is good for one attempt, and any sign of congestion suspends their use.
+// requests may also use extra slots. So may those that can be bundled, at any distance. More requests
+// would only harm a congested link or server, so an extra slot is good for one attempt, and any sign of
+// congestion suspends extra slots and bundles.
 
 import { connections } from "./link.js";
 import { until } from "./signals.js";
@@ -13,8 +14,8 @@ const replays = 4; // of waiters, for the same reason
 const extraFactor = 7; // extra slots for each regular one
 export const smallBytesMax = 2 << 10; // of a request's path and body
 
-// Extra slots are used while a server has never responded within nearbyMs, and its last responses each
-// took at most queueingMaxMs longer than its fastest.
+// A server is calm if its last responses each took at most queueingMaxMs longer than its fastest, and
+// distant if it has never responded within nearbyMs.
 const samples = 16;
 const nearbyMs = 10;
 const queueingMaxMs = 250; // eight times as much is still less than an attempt's timeout
@@ -22,6 +23,7 @@ const queueingMaxMs = 250; // eight times as much is still less than an attempt'
 /** One request's place in a Limiter. */
 export interface Slot {
   small: boolean;
+  bundles: boolean;
   kind?: "regular" | "extra";
 }
 
@@ -29,7 +31,8 @@ type Queue = Map<Slot, () => void>;
 
 /** Admits requests in order. */
 export class Limiter {
-  useExtra = false;
+  calm = false;
+  distant = false;
   readonly #free: { regular: number; extra: number };
   readonly #retries: Queue = new Map();
   readonly #queued: Queue = new Map();
@@ -38,10 +41,9 @@ export class Limiter {
     this.#free = { regular: size, extra: size * extraFactor };
   }
 
-  async run<T>(small: boolean, signal: AbortSignal | undefined, work: (slot: Slot) => Promise<T>): Promise<T> {
-    const slot = { small };
+  async run<T>(slot: Slot, signal: AbortSignal | undefined, work: (slot: Slot) => Promise<T>): Promise<T> {
     try {
-      await this.#wait(this.#queued, slot, signal);
+      if (this.#retries.size + this.#queued.size > 0 || !this.#take(slot)) await this.#wait(this.#queued, slot, signal);
       return await work(slot);
     } finally {
       this.#release(slot);
@@ -58,14 +60,20 @@ export class Limiter {
   admit(): void {
     for (const queue of [this.#retries, this.#queued]) {
       for (const [slot, admitted] of queue) {
-        const kind = this.useExtra && slot.small && this.#free.regular === 0 ? "extra" : "regular";
-        if (this.#free[kind] === 0) return;
-        this.#free[kind]--;
-        slot.kind = kind;
+        if (!this.#take(slot)) return;
         queue.delete(slot);
         admitted();
       }
     }
+  }
+
+  #take(slot: Slot): boolean {
+    const overflows = this.calm && slot.small && (this.distant || slot.bundles) && this.#free.regular === 0;
+    const kind = overflows ? "extra" : "regular";
+    if (this.#free[kind] === 0) return false;
+    this.#free[kind]--;
+    slot.kind = kind;
+    return true;
   }
 
   async #wait(queue: Queue, slot: Slot, signal?: AbortSignal): Promise<void> {
@@ -87,24 +95,24 @@ export class Concurrency {
   readonly streams = new Limiter(starts);
   readonly replays = new Limiter(replays);
   readonly #fastest = new Map<string, number>(); // by URL
-  #streak = 0; // consecutive responses that favor extra slots
+  #streak = 0; // consecutive prompt responses
 
   noteResponse(url: string, ms: number): void {
     const fastest = Math.min(ms, this.#fastest.get(url) ?? Infinity);
     this.#fastest.set(url, fastest);
-    this.#setStreak(fastest >= nearbyMs && ms <= fastest + queueingMaxMs ? this.#streak + 1 : 0);
+    this.#update(ms <= fastest + queueingMaxMs ? this.#streak + 1 : 0, fastest >= nearbyMs);
   }
 
   noteFailure(): void {
-    this.#setStreak(0);
+    this.#update(0, this.requests.distant);
   }
 
-  #setStreak(streak: number): void {
+  #update(streak: number, distant: boolean): void {
     this.#streak = streak;
-    const useExtra = streak >= samples;
-    if (useExtra === this.requests.useExtra) return;
+    const calm = streak >= samples;
+    if (calm === this.requests.calm && distant === this.requests.distant) return;
     for (const limiter of [this.requests, this.snapshots, this.streams, this.replays]) {
-      limiter.useExtra = useExtra;
+      Object.assign(limiter, { calm, distant });
       limiter.admit();
     }
   }

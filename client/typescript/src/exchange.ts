@@ -14,6 +14,9 @@ const extraReadBytesMax = 16 << 10; // of a response in an extra slot; those sha
  */
 export type Lane = "urgent" | "short" | "extra" | "long";
 
+/** A request shares a bundle only with its own kind, so that no read waits for a write or a quorum. */
+export type Kind = "read" | "stale" | "write";
+
 /** Why an attempt got no response. */
 export interface Failure {
   readonly cause: Cause;
@@ -42,6 +45,8 @@ export interface Message {
   target: string;
   fields: Record<string, string>;
   body?: string | Uint8Array;
+  /** Set if it may be bundled. Its body is then not a string. */
+  kind?: Kind;
   /** Deliver a successful response as it arrives. */
   stream: boolean;
 }
@@ -49,8 +54,8 @@ export interface Message {
 export class Exchange {
   /** It counts against the connections of its lane. */
   dedicated = false;
-  /** The server may have received the request. */
-  sent = false;
+  /** The exchange that carries it, if it is bundled. */
+  bundle?: Exchange;
   status = 0;
   headers: IncomingHttpHeaders = {};
   failure?: Failure;
@@ -64,6 +69,7 @@ export class Exchange {
   /** Cancels the request if it is incomplete. */
   detach?: () => void;
   readonly #chunks: Buffer[] = [];
+  #sent = false;
   #source?: Readable;
   #waiter?: () => void;
 
@@ -74,13 +80,31 @@ export class Exchange {
     readonly pacer?: Pacer,
   ) {}
 
+  /** The server may have received the request. */
+  get sent(): boolean {
+    return this.bundle?.sent ?? this.#sent;
+  }
+
+  set sent(sent: boolean) {
+    this.#sent = sent;
+  }
+
+  /** Completes it with a whole response. */
+  respond(status: number, headers: IncomingHttpHeaders, body: Buffer): void {
+    if (this.ended) return;
+    this.status = status;
+    this.headers = headers;
+    this.#chunks.push(body);
+    this.#end();
+  }
+
   begin(status: number, headers: IncomingHttpHeaders, body: Readable): void {
     this.status = status;
     this.headers = headers;
     this.silence = 0;
     this.streaming = this.message.stream && status < 300;
     this.#source = body;
-    body.on("data", (chunk: Buffer) => this.#feed(chunk));
+    body.on("data", (chunk: Buffer) => this.feed(chunk));
     body.on("end", () => this.#end());
     if (this.streaming) this.#wake();
   }
@@ -104,10 +128,10 @@ export class Exchange {
   }
 
   take(): Buffer {
-    return Buffer.concat(this.#chunks.splice(0));
+    return this.#chunks.length === 1 ? this.#chunks.pop()! : Buffer.concat(this.#chunks.splice(0));
   }
 
-  #feed(chunk: Buffer): void {
+  protected feed(chunk: Buffer): void {
     this.#chunks.push(chunk);
     this.silence = 0;
     if (this.#outgrowsSlot()) this.fail({ cause: "local", message: "the response is too large for an extra slot" });

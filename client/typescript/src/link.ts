@@ -11,6 +11,7 @@ import * as http2 from "node:http2";
 import * as https from "node:https";
 import type { Socket } from "node:net";
 import * as tls from "node:tls";
+import { Bundler } from "./bundle.js";
 import { Dialer, type Handshake } from "./dialer.js";
 import { type Exchange, type Failure, type Lane, failureOf } from "./exchange.js";
 import type { Resolver } from "./resolver.js";
@@ -136,6 +137,7 @@ export class Link {
   trialEnd = -Infinity;
   readonly #pools: Record<Lane, Pool>;
   readonly #exchanges = new Set<Exchange>();
+  readonly #bundler = new Bundler(this);
   readonly #shared = new Set<Shared>();
   readonly #awaitingHttp2 = new Set<Exchange>();
   #http2Rejected = -Infinity;
@@ -178,6 +180,11 @@ export class Link {
     return [...this.#exchanges].some(({ message }) => message.lane === "long" && message.target.startsWith("/v1/queues/"));
   }
 
+  /** A connection for short requests is available. */
+  get free(): boolean {
+    return this.#pools.short.busy < connections.short;
+  }
+
   /** Sends exchange once a connection is available. The caller must call finish. */
   start(exchange: Exchange): void {
     this.#exchanges.add(exchange);
@@ -187,6 +194,13 @@ export class Link {
       this.#timer = setInterval(() => this.#tick(), tick);
     }
     this.#timer.ref();
+    if (exchange.message.kind) this.#bundler.add(exchange);
+    else this.#dispatch(exchange);
+  }
+
+  /** Sends a bundle, or an exchange that has started but shares none. */
+  send(exchange: Exchange): void {
+    this.#exchanges.add(exchange);
     this.#dispatch(exchange);
   }
 
@@ -195,6 +209,7 @@ export class Link {
     if (!this.#exchanges.has(exchange)) return;
     this.#exchanges.delete(exchange);
     pool.queued.delete(exchange);
+    this.#bundler.remove(exchange);
     this.#awaitingHttp2.delete(exchange);
     exchange.fail(aborted);
     exchange.detach?.();
@@ -206,6 +221,7 @@ export class Link {
       pool.queued.delete(next);
       this.#dispatch(next);
     }
+    this.#bundler.flush();
   }
 
   /** Replaces the connections that are not in use. A load balancer may then choose another server. */

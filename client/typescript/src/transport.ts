@@ -11,7 +11,7 @@ import { StringDecoder } from "node:string_decoder";
 import { Concurrency, type Limiter, type Slot, smallBytesMax } from "./concurrency.js";
 import { Rejections, Reloader } from "./credentials.js";
 import { AuthFailedError, BadRequestError, ClosedError, CoxswainError, OutcomeUnknownError, UnavailableError } from "./errors.js";
-import { Exchange, type Failure, type Lane } from "./exchange.js";
+import { Exchange, type Failure, type Kind, type Lane } from "./exchange.js";
 import { Link, aborted } from "./link.js";
 import { Rotation, Survey, timing } from "./nearest.js";
 import { afterFailure, afterResponse } from "./outcomes.js";
@@ -20,7 +20,7 @@ import { Resolver } from "./resolver.js";
 import type { Credentials, Settings } from "./settings.js";
 import { Instant, Pacer, Scope, onAbort, sleep } from "./signals.js";
 import { States } from "./state.js";
-import type { Json } from "./values.js";
+import { type Json, mediaAttached, parseAttached } from "./values.js";
 
 const attemptTimeout = 3000; // doubles with each timeout, for large values on slow links
 const probeInterval = 2000; // detects a silent server while only streams and waits are open
@@ -50,6 +50,8 @@ export interface Request {
   persistent?: boolean;
   /** Outlast an expired certificate, because the session may survive it and would keep the node. */
   releases?: boolean;
+  /** It may share an HTTP request with others of its kind, if it is small. */
+  kind?: Kind;
   /** By default short. Waits and streams are always long. */
   lane?: Lane;
   /** A fixed timeout for each attempt, for renewals. */
@@ -183,7 +185,7 @@ export class Transport {
   /** Like call, but applies the request exactly once. The slots also bound the keys that the cluster stores. */
   write(request: Request): Promise<Reply> {
     const call = this.#newCall(request, false);
-    return this.#concurrency.requests.run(isSmall(request), request.signal, (slot) => {
+    return this.#concurrency.requests.run(slotFor(request), request.signal, (slot) => {
       const done = this.number(request);
       return this.#open(call, slot).finally(done);
     });
@@ -193,7 +195,7 @@ export class Transport {
   call(request: Request): Promise<Reply> {
     const call = this.#newCall(request, false);
     if (request.method !== "GET" || startsWatch(request) || request.waitMs) return this.#open(call);
-    return this.#concurrency.requests.run(isSmall(request), request.signal, (slot) => this.#open(call, slot));
+    return this.#concurrency.requests.run(slotFor(request), request.signal, (slot) => this.#open(call, slot));
   }
 
   /** Yields the ID and data, either of which may be absent, of each event until the stream breaks. */
@@ -240,8 +242,8 @@ export class Transport {
     }
     for (; ; call.failures++) {
       const limiter = this.#attemptLimiter(call);
-      const send = (used?: Slot) => this.#attempt(call, used?.kind === "extra");
-      const attempt = await (limiter ? limiter.run(isSmall(request), request.signal, send) : send(slot));
+      const send = (used?: Slot) => this.#attempt(call, used);
+      const attempt = await (limiter ? limiter.run(slotFor(request), request.signal, send) : send(slot));
       const { exchange } = attempt;
       if (exchange.failure && !exchange.streaming) {
         await this.#afterFailure(call, attempt, exchange.failure);
@@ -265,33 +267,36 @@ export class Transport {
     return request.replaysWait || (request.waitMs && failures > 0) ? this.#concurrency.replays : undefined; // a replay uses the short lane
   }
 
-  #newAttempt(link: Link, call: Call, extra = false): Attempt {
+  #newAttempt(link: Link, call: Call, slot?: Slot): Attempt {
     const { request, stream } = call;
     const { namespace, credentials } = this.settings;
     const waitMs = call.failures === 0 ? (request.waitMs ?? 0) : 0;
     const parameters = Object.entries({ ...request.query, namespace, wait: waitMs > 0 && `${Math.ceil(waitMs)}ms` });
     const query = new URLSearchParams(parameters.filter(([, v]) => v !== undefined && v !== false).map(([k, v]): [string, string] => [k, String(v)]));
     const fields = {
-      Accept: "application/json",
+      Accept: `${mediaAttached}, application/json;q=0.9`,
       ...request.headers,
       ...(credentials.authorization && { Authorization: credentials.authorization }),
     };
+    const { calm, distant } = this.#concurrency.requests;
+    const extra = slot?.kind === "extra" && (distant || !slot.bundles);
     const lane = stream || waitMs > 0 ? "long" : (request.lane ?? (extra ? "extra" : "short"));
+    const kind = calm && slot?.bundles && !extra && call.failures === 0 ? request.kind : undefined;
     const limit = waitMs + (request.attemptMs ?? Math.min(attemptTimeout * 2 ** call.timeouts, 30_000));
-    const message = { lane, method: request.method, target: `${request.path}?${query}`, fields, body: request.body, stream };
+    const message = { lane, method: request.method, target: `${request.path}?${query}`, fields, body: request.body, kind, stream };
     const exchange = new Exchange(message, limit, lane === "long" ? this.pacer : undefined);
     if (!this.#endless(request)) exchange.giveUp = Math.max(call.giveUp, performance.now()) + waitMs;
     return { link, exchange, credentials, sent: new Instant() };
   }
 
-  async #attempt(call: Call, extra = false): Promise<Attempt> {
+  async #attempt(call: Call, slot?: Slot): Promise<Attempt> {
     const { request } = call;
     for (const signal of [request.signal, this.closed]) {
       if (signal?.aborted) throw final(call, signal.reason);
     }
     this.#seek();
     if (this.#link && performance.now() >= this.#certificateDue) void this.#renewCertificate(this.#link);
-    const attempt = this.#newAttempt(this.#currentLink(), call, extra);
+    const attempt = this.#newAttempt(this.#currentLink(), call, slot);
     const { exchange } = attempt;
     const survey = this.#survey;
     const forget = onAbort(request.signal, () => exchange.fail(aborted));
@@ -596,8 +601,9 @@ function final({ request, history: { uncertain } }: Call, error: unknown): unkno
   return new OutcomeUnknownError(`the write may have been applied: ${error.message}`, { cause: error });
 }
 
-function isSmall({ path, body = "" }: Request): boolean {
-  return path.length + Buffer.byteLength(body) <= smallBytesMax;
+function slotFor({ path, body = "", kind }: Request): Slot {
+  const small = path.length + Buffer.byteLength(body) <= smallBytesMax;
+  return { small, bundles: small && kind !== undefined };
 }
 
 function startsWatch(request: Request): boolean {
@@ -606,10 +612,10 @@ function startsWatch(request: Request): boolean {
 
 function parseBody(exchange: Exchange, { parse = JSON.parse }: Request): { body: Json } | Failure {
   if (exchange.streaming || exchange.status === 204) return { body: undefined };
-  const text = exchange.take().toString();
+  const content = exchange.take();
   try {
-    return { body: parse(text) };
+    return { body: exchange.headers["content-type"] === mediaAttached ? parseAttached(content) : parse(content.toString()) };
   } catch {
-    return { cause: "broken", message: `the response is not from coxswain's HTTP port: ${JSON.stringify(text.slice(0, 80))}` };
+    return { cause: "broken", message: `the response is not from coxswain's HTTP port: ${JSON.stringify(content.toString().slice(0, 80))}` };
   }
 }

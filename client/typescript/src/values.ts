@@ -98,8 +98,22 @@ export function toBytes(data: Data): Buffer {
   return Buffer.from(data);
 }
 
+/** A line of JSON about a node or claimed jobs, followed by their large values. */
+export const mediaAttached = "application/vnd.coxswain.attached";
+
+/** Parses a response of the type mediaAttached, and replaces each `attached` size with its value. */
+export function parseAttached(content: Buffer): Json {
+  let at = content.indexOf("\n") + 1;
+  const body = JSON.parse(content.toString("utf8", 0, at));
+  for (const each of body.items ?? [body]) {
+    if (each.attached) each.attached = Buffer.from(content.subarray(at, (at += each.attached)));
+  }
+  if (at !== content.length) throw new SyntaxError("the values do not have the declared sizes");
+  return body;
+}
+
 export function payloadOf(body: Json): Payload {
-  const data = body.base64 === undefined ? Buffer.from(body.text ?? "") : Buffer.from(body.base64, "base64");
+  const data = body.attached ?? (body.base64 === undefined ? Buffer.from(body.text ?? "") : Buffer.from(body.base64, "base64"));
   return { data, text: body.text ?? data.toString() };
 }
 

@@ -13,6 +13,9 @@
 // The requests of one caller share a client from package pool. Those with a body over 4 KiB share a
 // second one.
 //
+// A bundle carries several small requests. Each passes through the ordinary handlers, with a
+// [bundled] as its ResponseWriter.
+//
 // Event streams that follow the same thing share a [feed], which reads and encodes it once. Large
 // bodies and responses, streams and feeds are charged to the server's memory budget (package budget)
 // in the caller's namespace.

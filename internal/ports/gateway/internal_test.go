@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"fmt"
+	"net/http"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/service/budget"
@@ -74,6 +75,19 @@ func FuzzGuardHeaders(f *testing.F) {
 		}
 		if m, err := parseIfMatch(text); err == nil && text != "" && text != "*" && len(m.tags) == 0 {
 			t.Errorf("%q matches everything", text)
+		}
+	})
+}
+
+func FuzzBundle(f *testing.F) {
+	f.Add([]byte("GET /v1/nodes/a HTTP/1.1\r\nAuthorization: x\r\n\r\nPUT /v1/nodes/a HTTP/1.1\r\nContent-Length: 1\r\n\r\na"))
+	f.Add([]byte("PUT http://host/v1/nodes/a HTTP/2.0\nTransfer-Encoding: chunked\n\n1\r\na\r\n0\r\n\r\n"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		calls, _ := (&request{Request: &http.Request{Host: "outer"}, body: &body{data: data}}).readBundle()
+		for i, call := range calls {
+			if r := call.request; i >= bundledMax || r.Host != "outer" || r.Header.Get("Authorization") != "" || isMultiplexed(r) {
+				t.Errorf("%q: request %d is %+v", data, i, r)
+			}
 		}
 	})
 }

@@ -203,9 +203,11 @@ func (w *countingWriter) WriteHeader(status int) {
 func (w *countingWriter) count(status int) {
 	if !w.counted {
 		w.counted = true
-		w.listener.answers[status/100%len(w.listener.answers)].Add(1)
+		w.listener.countAnswer(status)
 	}
 }
+
+func (l *Listener) countAnswer(status int) { l.answers[status/100%len(l.answers)].Add(1) }
 
 // Unwrap is for [http.ResponseController].
 func (w *countingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 	"github.com/coxswain-io/coxswain/wire"
+	"github.com/coxswain-io/coxswain/znode"
 )
 
 // Estimated sizes, in bytes, that the gateway charges to the server's memory budget.
@@ -99,7 +100,13 @@ func (r *request) endExpecting() {
 // expectValue reserves memory for a response that contains the value of the node at path. See
 // [request.expect].
 func (r *request) expectValue(path string) error {
-	return r.expect(r.shared.Peer().ValueBytes(r.absolute(path)))
+	peer, path := r.shared.Peer(), r.absolute(path)
+	bytes := peer.ValueBytes(path)
+	// Only a caller who may read the value may learn its size.
+	if r.bundled && bytes > bundledReadBytesMax && peer.Precheck(znode.OpRead, path) == nil {
+		return sendAlone("the value is large")
+	}
+	return r.expect(bytes)
 }
 
 // expectSubtree reserves memory for a response that contains the node at path and its descendants,

@@ -30,7 +30,7 @@ var queueBatchRoutes = []route{{
 	body: `{"finish": [{"hold": hold, "action": "ack", "retry", "refund" or "release", "error": text}]}`, accepts: batchJSON{}, optional: true,
 	id: "exchangeItems", waitMayVary: true, answer: postBatch, guards: []string{keyHeader},
 	params:  append([]param{takeParam, waitParam}, policyParams...),
-	returns: []response{{http.StatusOK, mediaJSON, batchResultJSON{}}},
+	returns: []response{{http.StatusOK, mediaJSON, batchResultJSON{}}, attachedResponse},
 }}
 
 const (

@@ -35,13 +35,13 @@ var queueRoutes = []route{
 	{
 		method: "POST", path: queuePath, summary: "add an item", body: "the item's data",
 		params: []param{priorityParam, delayParam, keyParam, keepParam},
-		id:     "putItem", answer: postItem, guards: writeGuards,
+		id:     "putItem", answer: postItem, bundles: true, guards: writeGuards,
 		returns: []response{{http.StatusCreated, mediaJSON, pathJSON{}}, {http.StatusOK, mediaJSON, duplicateJSON{}}},
 	},
 	{
 		method: "POST", path: queuePath + "/take", summary: "claim the next item for the session; 204 if there is none", session: true,
 		id: "takeItem", waitMayVary: true, answer: postTake, params: []param{waitParam}, guards: []string{keyHeader},
-		returns: []response{{http.StatusOK, mediaJSON, itemJSON{}}, noContent},
+		returns: []response{{http.StatusOK, mediaJSON, itemJSON{}}, attachedResponse, noContent},
 	},
 	{
 		method: "POST", path: queuePath + "/ack", summary: "remove the claimed item, apply operations and store a result, atomically",
@@ -74,6 +74,7 @@ type itemJSON struct {
 	// ID is the item's original path, which stays the same when a retry or move changes `path`.
 	ID string `json:"id"`
 	valueJSON
+	attachedJSON
 	Attempt int64  `json:"attempt"` // this delivery, counted from 1
 	Hold    string `json:"hold"`    // value for the Coxswain-Hold header
 	Fence   uint64 `json:"fence"`   // the claim's fencing token
@@ -278,9 +279,10 @@ func (r *request) describeClaimed(items []recipes.Item) []itemJSON {
 	for i, item := range items {
 		id := item.ID()
 		paths[i], described[i] = item.Path, itemJSON{
-			Path: item.Path, ID: id, valueJSON: newValue(item.Data), Attempt: item.Attempt, Hold: hold{item.Claim, item.Fence}.String(),
+			Path: item.Path, ID: id, Attempt: item.Attempt, Hold: hold{item.Claim, item.Fence}.String(),
 			Fence: uint64(item.Fence), Origin: queueitem.QueueOf(id), DueMS: scheduledMS(id),
 		}
+		described[i].valueJSON, described[i].Attached = r.attach(item.Path, item.Data)
 	}
 	for i, failures := range r.failuresOf(paths) {
 		described[i].Errors = failures

@@ -45,6 +45,10 @@ type request struct {
 
 	scope namespace.Scope
 
+	bundled       bool     // the request is part of a bundle
+	attachments   [][]byte // the values that follow the JSON response
+	attachedBytes int      // the memory to charge for them
+
 	outlivesCaller bool // ctx is not canceled when the client disconnects; see [request.transact]
 
 	holder    *budget.Holder // nil until [request.memory] is called
@@ -82,6 +86,9 @@ func (r *request) excludeFromDeadline(start time.Time) {
 // run handles the request. It either sends the response, or returns an error without having sent
 // anything.
 func (r *request) run() error {
+	if _, r.bundled = r.w.(*bundled); r.bundled && (!r.route.bundles || r.Method != r.route.method) {
+		return sendAlone("a bundle cannot contain this request")
+	}
 	if err := cmp.Or(r.readQuery(), r.checkGuards()); err != nil {
 		return err
 	}

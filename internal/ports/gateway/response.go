@@ -22,10 +22,19 @@ const (
 	mediaBinary  = "application/octet-stream"
 	mediaEvents  = "text/event-stream"
 	mediaProblem = "application/problem+json"
+
+	mediaAttached = "application/vnd.coxswain.attached" // a line of JSON, followed by raw values
+	mediaBundle   = "application/vnd.coxswain.bundle"
 )
 
 // reply sends a JSON response.
-func (r *request) reply(status int, v any) error { return r.send(status, mediaJSON, encodeJSON(v)) }
+func (r *request) reply(status int, v any) error {
+	line := encodeJSON(v)
+	if r.attachments == nil {
+		return r.send(status, mediaJSON, line)
+	}
+	return r.sendCharged(status, mediaAttached, cap(line)+r.attachedBytes, slices.Insert(r.attachments, 0, line)...)
+}
 
 // replyText sends a plain text response.
 func (r *request) replyText(status int, text string) error {
@@ -44,25 +53,25 @@ func (r *request) replyEmpty(status int) error {
 // a GET. It never rejects a response to another method, because that request's write has already
 // been applied.
 func (r *request) send(status int, contentType string, data []byte) error {
-	return r.sendCharged(status, contentType, data, cap(data))
+	return r.sendCharged(status, contentType, cap(data), data)
 }
 
-// sendValue sends a node's value as the response. If the value is large and still current, it sends
-// the server's own copy, so that slow clients do not each keep a copy in memory.
-func (r *request) sendValue(path string, value []byte) error {
+// borrow returns value, and the memory to charge while it is being sent. If value is large and still
+// current at path, it returns the server's own copy, so that slow clients do not each keep one.
+func (r *request) borrow(path string, value []byte) (_ []byte, bytes int) {
 	if len(value) > blockedResponseBytes {
 		if current := r.shared.Peer().BorrowValue(r.memory(), r.absolute(path), value); current != nil {
-			return r.sendCharged(http.StatusOK, contentType(current), current, blockedResponseBytes)
+			return current, blockedResponseBytes
 		}
 	}
-	return r.send(http.StatusOK, contentType(value), value)
+	return value, cap(value)
 }
 
 // sendCharged is like send, but charges the given number of bytes to the memory budget.
-func (r *request) sendCharged(status int, contentType string, data []byte, bytes int) error {
+func (r *request) sendCharged(status int, contentType string, bytes int, parts ...[]byte) error {
 	r.body.release()
-	if len(data) > smallBodyBytes && r.shared != nil {
-		if len(data) >= largeResponseBytes && r.Method == http.MethodGet && !r.expecting {
+	if size := sizeOf(parts); size > smallBodyBytes && r.shared != nil {
+		if size >= largeResponseBytes && r.Method == http.MethodGet && !r.expecting {
 			if err := r.awaitOutput(bytes); err != nil {
 				return err
 			}
@@ -71,8 +80,15 @@ func (r *request) sendCharged(status int, contentType string, data []byte, bytes
 	}
 	r.endExpecting()
 	r.describe()
-	write(r.w, r.Request, status, contentType, data)
+	write(r.w, r.Request, status, contentType, parts...)
 	return nil
+}
+
+func sizeOf(parts [][]byte) (size int) {
+	for _, part := range parts {
+		size += len(part)
+	}
+	return size
 }
 
 // describe sets the headers that state how fresh a response is.
@@ -97,20 +113,22 @@ func encodeJSON(v any) []byte {
 }
 
 // write writes a complete response.
-func write(w http.ResponseWriter, r *http.Request, status int, contentType string, data []byte) {
+func write(w http.ResponseWriter, r *http.Request, status int, contentType string, parts ...[]byte) {
 	w.Header().Set("Content-Type", contentType)
-	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
+	w.Header().Set("Content-Length", strconv.Itoa(sizeOf(parts)))
 	extendWriteDeadline(w)
 	w.WriteHeader(status)
 	if r.Method == http.MethodHead {
 		return
 	}
-	for chunk := range slices.Chunk(data, writeChunk) {
-		resumed := yieldIfStalled(r, len(chunk))
-		err := writeChunks(w, chunk)
-		resumed()
-		if err != nil {
-			return // the response cannot be completed; net/http closes the connection
+	for _, part := range parts {
+		for chunk := range slices.Chunk(part, writeChunk) {
+			resumed := yieldIfStalled(r, len(chunk))
+			err := writeChunks(w, chunk)
+			resumed()
+			if err != nil {
+				return // the response cannot be completed; net/http closes the connection
+			}
 		}
 	}
 }

@@ -20,6 +20,7 @@ type route struct {
 	accepts      any      // a value of the JSON body's type; nil if the body is raw bytes
 	optional     bool     // the JSON body may be omitted
 	waitMayVary  bool     // a retry with the same idempotency key may have a different ?wait= or ?take=
+	bundles      bool     // may be part of a bundle; the response must be brief, and one line of JSON
 	returns      []response
 	answer       func(*request) error
 }
@@ -38,9 +39,10 @@ type response struct {
 }
 
 var (
-	noContent   = response{status: http.StatusNoContent}
-	notModified = response{status: http.StatusNotModified}
-	writeGuards = []string{holdHeader, keyHeader}
+	noContent        = response{status: http.StatusNoContent}
+	notModified      = response{status: http.StatusNotModified}
+	attachedResponse = response{http.StatusOK, mediaAttached, ""}
+	writeGuards      = []string{holdHeader, keyHeader}
 )
 
 // routes returns all routes.
@@ -48,7 +50,7 @@ func routes() []route {
 	all := slices.Concat(indexRoutes, openapiRoutes, nodeRoutes, childRoutes, treeRoutes, transactionRoutes, ownSessionRoutes, lockRoutes,
 		clusterRoutes, accessRoutes, explainRoutes, sessionRoutes, changeRoutes,
 		watchRoutes, serviceRoutes, prometheusRoutes, electionRoutes, configRoutes, namespaceRoutes, usageRoutes, tokenRoutes,
-		semaphoreRoutes, queueRoutes, queueBatchRoutes, queueFailRoutes, queueControlRoutes, queueItemRoutes, limiterRoutes, partitionRoutes)
+		semaphoreRoutes, queueRoutes, queueBatchRoutes, queueFailRoutes, queueControlRoutes, queueItemRoutes, limiterRoutes, partitionRoutes, bundleRoutes)
 	for i := range all {
 		all[i].params = append(slices.Clip(all[i].params), namespaceParam)
 		if slices.Contains(all[i].guards, keyHeader) {

@@ -52,10 +52,33 @@ func newValue(data []byte) (v valueJSON) {
 	return v
 }
 
+// attachedBytesMin is the size from which encoding a value costs more than attaching it.
+const attachedBytesMin = 4 << 10
+
+// attachedJSON replaces a large value if the request accepts [mediaAttached].
+type attachedJSON struct {
+	// Attached is the size of a value that follows the JSON line instead, after the earlier ones. It
+	// appears only if the request accepts `application/vnd.coxswain.attached`.
+	Attached int `json:"attached,omitempty"`
+}
+
+// attach returns the value of the node at path for a JSON response, or the size under which
+// [request.reply] will append it.
+func (r *request) attach(path string, data []byte) (v valueJSON, attached int) {
+	if len(data) < attachedBytesMin || !r.prefers(mediaAttached, mediaJSON) {
+		return newValue(data), 0
+	}
+	data, bytes := r.borrow(path, data)
+	r.attachments = append(r.attachments, data)
+	r.attachedBytes += bytes
+	return valueJSON{}, len(data)
+}
+
 // nodeJSON is a node in JSON.
 type nodeJSON struct {
 	Path string `json:"path"` // the node's path
 	valueJSON
+	attachedJSON
 	Stat *nodejson.Stat `json:"stat,omitempty"` // the node's metadata
 }
 

@@ -3,6 +3,7 @@ package openapi
 import (
 	"reflect"
 	"strings"
+	"sync"
 )
 
 // Field is a struct field as encoding/json sees it.
@@ -14,8 +15,14 @@ type Field struct {
 	omitted bool // may be missing from encoded output
 }
 
-// Fields returns the fields of a struct type, including those of embedded structs.
+var fieldsByType sync.Map // every member of a request body needs the fields of its object
+
+// Fields returns the fields of a struct type, including those of embedded structs. The result must
+// not be modified.
 func Fields(t reflect.Type) (fields []Field) {
+	if known, ok := fieldsByType.Load(t); ok {
+		return known.([]Field)
+	}
 	for f := range t.Fields() {
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
 		switch {
@@ -28,6 +35,7 @@ func Fields(t reflect.Type) (fields []Field) {
 			fields = append(fields, Field{name, f.Type, f.Tag.Get("api"), strings.HasPrefix(options, "omit")})
 		}
 	}
+	fieldsByType.Store(t, fields)
 	return fields
 }
 
