@@ -4,7 +4,6 @@ package clients_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -114,7 +113,7 @@ func TestInteropBundledCallsAreLinearizable(t *testing.T) {
 		_, err := s.c.Multi(s.ctx, client.CreateOp(fmt.Sprint("/keys/", key), nil, client.Parents()))
 		check(t, err)
 	}
-	events, err := s.c.AddWatch(s.ctx, "/", client.Recursive(), client.WithValues())
+	events, err := s.c.AddWatch(s.ctx, "/", client.Recursive(), client.WithNodeData())
 	check(t, err)
 
 	var mu sync.Mutex
@@ -145,35 +144,34 @@ func TestInteropBundledCallsAreLinearizable(t *testing.T) {
 			calls = append(calls, done...)
 		})
 	}
-	ctx, finished := context.WithCancel(s.ctx)
-	go func() { running.Wait(); finished() }()
 	defer running.Wait()
-
-	// The middle of the run is throttled.
-	orders := map[string]int{"": 0} // by value: its position among all writes
-	note := func(e client.Event) {
-		if value := string(e.Data); value != "" {
-			if orders[value] != 0 {
-				t.Errorf("%.40q was applied twice", value)
-			}
-			orders[value] = len(orders)
+	go func() {
+		running.Wait()
+		if _, err := s.c.Multi(s.ctx, client.CreateOp("/end", nil)); err != nil {
+			events.Close()
 		}
-	}
+	}()
+
+	orders := map[string]int{"": 0} // by value: its position among all writes
 	throttledFrom := bundleCallers * *bundlesCalls / 3
-	for e, err := events.Next(ctx); err == nil; e, err = events.Next(ctx) {
-		note(e)
-		if len(e.Data) > 0 && len(orders) == throttledFrom {
+	for e := range events.C() {
+		if e.Path == "/end" {
+			break
+		} else if len(e.Data) == 0 {
+			continue
+		} else if orders[string(e.Data)] != 0 {
+			t.Errorf("%.40q was applied twice", e.Data)
+		}
+		orders[string(e.Data)] = len(orders)
+		switch len(orders) {
+		case throttledFrom:
 			s.limitWrites(50)
-		} else if len(e.Data) > 0 && len(orders) == throttledFrom+400 {
+		case throttledFrom + 600:
 			s.limitWrites(0)
 		}
 	}
-	_, err = s.c.Multi(s.ctx, client.CreateOp("/end", nil))
-	check(t, err)
-	for e := (client.Event{}); e.Path != "/end"; note(e) {
-		e, err = events.Next(s.ctx)
-		check(t, err)
-	}
+	check(t, events.Err())
+	running.Wait()
 	if !s.hasThrottled() {
 		t.Error("no write was throttled")
 	}

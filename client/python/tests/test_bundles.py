@@ -1,0 +1,136 @@
+"""Concurrent calls share requests, and large values travel raw. A program cannot tell."""
+
+import asyncio
+import os
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+import pytest
+from conftest import Cluster, in_loop
+from relay import Gate, listening, relay
+
+from coxswain import Conflict, NoNode, _concurrency, _link, aio
+
+
+@pytest.fixture(autouse=True)
+def calm(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep a slow machine from looking like a congested or distant server."""
+    monkeypatch.setattr(_concurrency, "QUEUEING_MAX", 1000)
+    monkeypatch.setattr(_concurrency, "NEARBY", 1000)
+    monkeypatch.setattr(_link, "TICK_MAX", 0)
+
+
+@asynccontextmanager
+async def warm(address: str) -> AsyncIterator[aio.Client]:
+    async with aio.Client(address, relocate=False, timeout=60) as client:
+        await asyncio.gather(*(client.exists("/") for _ in range(_concurrency.SAMPLES)))
+        yield client
+
+
+def recording(bundles: list[bytes]) -> Gate:
+    async def gate(data: bytes) -> bool:
+        if data.startswith(b"POST /v1/bundles"):
+            bundles.append(data)
+        return True
+
+    return gate
+
+
+@in_loop
+async def test_each_call_has_its_own_outcome(cluster: Cluster) -> None:
+    bundles: list[bytes] = []
+    async with relay(cluster.addresses[0], recording(bundles)) as address, warm(address) as client:
+        stat = await client.put("/bundled", "é\n")
+        assert not bundles
+        _, node, stale, absent, written, conflict, job, duplicate = await asyncio.gather(
+            client.get("/"),
+            client.get("/bundled"),
+            client.get("/bundled", stale=True),
+            client.get("/bundled/absent"),
+            client.put("/bundled/child", b"\xff\r\n"),
+            client.put("/bundled", "", mzxid=stat.mzxid + 1_000_000),
+            client.try_enqueue("bundled", "a", key="k & é"),
+            client.try_enqueue("bundled", "b", key="k & é"),
+            return_exceptions=True,
+        )
+    assert [getattr(each, "text", None) for each in (node, stale)] == ["é\n", "é\n"]
+    assert (type(absent), type(conflict), getattr(written, "data_length", 0)) == (NoNode, Conflict, 3)
+    assert isinstance(job, tuple)
+    assert isinstance(duplicate, tuple)
+    assert (job[0], {job[1], duplicate[1]}) == (duplicate[0], {True, False})
+    assert [(b"GET /" in each, b"PUT /" in each) for each in bundles] == [(True, False), (False, True)]
+
+
+@in_loop
+async def test_rejected_bundle_is_sent_call_by_call(cluster: Cluster) -> None:
+    rejected = 0
+
+    async def forward(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
+        nonlocal rejected
+        while data := await source.read(1 << 20):
+            rejected += data.count(b"/v1/bundles ")
+            sink.write(data.replace(b"/v1/bundles ", b"/v1/unknown "))
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        from_server, to_server = await asyncio.open_connection(*cluster.addresses[0].split(":"))
+        try:
+            await asyncio.gather(forward(reader, to_server), forward(from_server, writer))
+        finally:
+            to_server.transport.abort()
+
+    async with listening(serve) as address, warm(address) as client:
+        for _ in range(3):
+            await asyncio.gather(*(client.enqueue("unbundled", "job") for _ in range(10)))
+        assert (await client.queue_length("unbundled"), rejected, client.state) == (30, 1, "connected")
+
+
+@pytest.mark.parametrize("sent", [False, True])
+@in_loop
+async def test_abandoned_write_is_not_applied(cluster: Cluster, sent: bool) -> None:
+    arrived, queue = asyncio.Event(), f"abandoned-{sent}"
+
+    async def gate(data: bytes) -> bool:
+        if b"abandon me" in data:
+            arrived.set()
+            await asyncio.Event().wait()
+        return True
+
+    async with relay(cluster.addresses[0], gate) as address, warm(address) as client:
+        *others, last = [asyncio.create_task(client.enqueue(queue, data)) for data in (*"abc", "abandon me")]
+        await (arrived.wait() if sent else asyncio.sleep(0))
+        last.cancel()
+        await asyncio.gather(*others)
+        assert (await client.queue_length(queue), arrived.is_set(), client.state) == (3, sent, "connected")
+
+
+@in_loop
+async def test_large_values_are_not_bundled_or_encoded(cluster: Cluster) -> None:
+    values = [os.urandom(size) for size in (0, 4095, 4096, 16 << 10, (16 << 10) + 1, 500_000)]
+    bundles: list[bytes] = []
+    record, traffic = recording(bundles), 0
+
+    async def gate(data: bytes) -> bool:
+        nonlocal traffic
+        traffic += len(data)
+        return await record(data)
+
+    async with relay(cluster.addresses[0], gate) as address, warm(address) as client:
+        await asyncio.gather(*(client.put(f"/sized-{i}", value) for i, value in enumerate(values)))
+        for _ in range(2):
+            nodes = await asyncio.gather(*(client.get(f"/sized-{i}") for i in range(len(values))))
+            assert [node.data for node in nodes] == values
+        assert [each.count(b"GET /") for each in bundles] == [5, 3]
+        for value in values:
+            await client.enqueue("sized", value)
+            async with client.take("sized") as item:
+                assert item.data == value
+                await item.ack()
+    assert traffic < 5.3 * sum(map(len, values))
+
+
+@in_loop
+async def test_long_key_stays_out_of_the_url(cluster: Cluster) -> None:
+    async with aio.Client(cluster.addresses) as client:
+        for key in "é" * 256, "é" * 100_000:
+            first = await client.try_enqueue("keys", "a", key=key)
+            assert (first.added, await client.try_enqueue("keys", "b", key=key)) == (True, (first.id, False))

@@ -1,0 +1,106 @@
+// Concurrent calls share requests, and large values travel raw. A program cannot tell.
+
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { type TestContext, test } from "node:test";
+import { BadRequestError, Client, ConflictError, NoNodeError } from "coxswain";
+import { Concurrency } from "../dist/concurrency.js";
+import { startCluster } from "./cluster.js";
+import { type Gate, relay } from "./relay.js";
+
+const [server] = (await startCluster(1)).keys();
+
+/** Returns a client of a calm and nearby server, and the bundles that it sends. */
+async function warm(t: TestContext, gate: Gate = () => true): Promise<{ client: Client; bundles: string[] }> {
+  const { noteResponse } = Concurrency.prototype;
+  t.mock.method(Concurrency.prototype, "noteResponse", function (this: Concurrency, url: string) {
+    noteResponse.call(this, url, 1);
+  });
+  const bundles: string[] = [];
+  const between = await relay(server!, (data, source) => {
+    if (data.includes("POST /v1/bundles")) bundles.push(data.toString());
+    return gate(data, source);
+  });
+  const client = new Client({ servers: between.address, relocate: false, timeoutMs: 60_000 });
+  t.after(async () => {
+    await client.close();
+    between[Symbol.dispose]();
+  });
+  await Promise.all(Array.from({ length: 16 }, () => client.exists("/")));
+  return { client, bundles };
+}
+
+test("each call has its own outcome", async (t) => {
+  const { client, bundles } = await warm(t);
+  const { mzxid } = await client.put("/bundled", "é\n");
+  assert.equal(bundles.length, 0);
+  const [, node, stale, written, job, duplicate] = await Promise.all([
+    client.get("/"),
+    client.get("/bundled"),
+    client.get("/bundled", { stale: true }),
+    client.put("/bundled/child", Buffer.from([255, 13, 10])),
+    client.tryEnqueue("bundled", "a", { key: "k & é" }),
+    client.tryEnqueue("bundled", "b", { key: "k & é" }),
+    assert.rejects(client.get("/bundled/absent"), NoNodeError),
+    assert.rejects(client.put("/bundled", "", { mzxid: mzxid + 1_000_000n }), ConflictError),
+  ]);
+  assert.deepEqual([node.text, stale.text, written.dataLength], ["é\n", "é\n", 3]);
+  assert.deepEqual(job, { id: duplicate.id, added: !duplicate.added });
+  assert.deepEqual(bundles.map((each) => `${each.includes("GET /")} ${each.includes("PUT /")}`).sort(), ["false true", "true false"]);
+});
+
+test("a rejected bundle is sent call by call", async (t) => {
+  const { client, bundles } = await warm(t, (data) => {
+    if (data.includes("POST /v1/bundles")) data.write("POST /v1/unknown");
+    return true;
+  });
+  for (let round = 0; round < 3; round++) await Promise.all(Array.from({ length: 10 }, () => client.enqueue("unbundled", "job")));
+  assert.deepEqual([await client.queueLength("unbundled"), bundles.length, client.state], [30, 1, "connected"]);
+});
+
+for (const sent of [false, true]) {
+  test(`an abandoned write is not applied, ${sent ? "after" : "before"} its bundle is sent`, async (t) => {
+    const [controller, queue] = [new AbortController(), `abandoned-${sent}`];
+    let arrived = false;
+    const { client } = await warm(t, (data) => {
+      if (!data.includes("abandon me")) return true;
+      arrived = true;
+      controller.abort();
+      return new Promise(() => {});
+    });
+    const others = ["a", "b", "c"].map((data) => client.enqueue(queue, data));
+    const last = client.enqueue(queue, "abandon me", { signal: controller.signal });
+    if (!sent) controller.abort();
+    await Promise.all([...others, assert.rejects(last, { name: "AbortError" })]);
+    assert.deepEqual([await client.queueLength(queue), arrived, client.state], [3, sent, "connected"]);
+  });
+}
+
+test("large values are not bundled or encoded", async (t) => {
+  const values = [0, 4095, 4096, 16 << 10, (16 << 10) + 1, 500_000].map((size) => randomBytes(size));
+  let traffic = 0;
+  const { client, bundles } = await warm(t, (data) => (traffic += data.length) > 0);
+  await Promise.all(values.map((value, i) => client.put(`/sized-${i}`, value)));
+  for (let round = 0; round < 2; round++) {
+    const nodes = await Promise.all(values.map((_, i) => client.get(`/sized-${i}`)));
+    assert.deepEqual(nodes.map(({ data }) => data), values);
+  }
+  assert.deepEqual(bundles.map((each) => each.split("GET /").length - 1), [5, 3]);
+  for (const value of values) {
+    await client.enqueue("sized", value);
+    await client.take("sized", async (item) => {
+      assert.deepEqual(item.data, value);
+      await item.ack();
+    });
+  }
+  assert.ok(traffic < 5.3 * Buffer.concat(values).length, `${traffic} bytes`);
+});
+
+test("a key that a URL cannot carry stays out of it", async () => {
+  await using client = new Client({ servers: server });
+  for (const key of ["é".repeat(256), "é".repeat(100_000)]) {
+    const first = await client.tryEnqueue("keys", "a", { key });
+    assert.deepEqual([first.added, await client.tryEnqueue("keys", "b", { key })], [true, { id: first.id, added: false }]);
+  }
+  for (const key of ["\ud800", null as never]) await assert.rejects(client.enqueue("keys", "c", { key }), BadRequestError);
+});
