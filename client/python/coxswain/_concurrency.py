@@ -3,8 +3,8 @@
 The regular slots keep a nearby server busy. On a distant one, round trips limit the rate, so small
 requests may also use extra slots. So may those that can be bundled, at any distance. More requests
 would only harm a congested link or server, so an extra slot is good for one attempt, and any sign of
-congestion suspends extra slots and bundles: a failure, a Throttled response or queueing delay. A small
-request sends up to 2 KiB and reads up to 16 KiB.
+congestion suspends their use: a failure, a Throttled response or queueing delay. A small request
+sends up to 2 KiB and reads up to 16 KiB.
 """
 
 import asyncio

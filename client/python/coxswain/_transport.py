@@ -370,7 +370,7 @@ class Transport:
         exchange = Exchange(lane, request.method, target, fields, request.body, limit, stream)
         if lane is Lane.LONG:
             exchange.pacer = self.pacer
-        elif lane is Lane.SHORT and slot and slot.bundles and slots.calm:
+        elif lane is Lane.SHORT and slot and slot.bundles and self._reached:
             exchange.kind = request.kind
         exchange.give_up = max(self._give_up(request), time.monotonic()) + request.wait
         request.wait = 0

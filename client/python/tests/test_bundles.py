@@ -9,21 +9,18 @@ import pytest
 from conftest import Cluster, in_loop
 from relay import Gate, listening, relay
 
-from coxswain import Conflict, NoNode, _concurrency, _link, aio
+from coxswain import Conflict, NoNode, _link, aio
 
 
 @pytest.fixture(autouse=True)
-def calm(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep a slow machine from looking like a congested or distant server."""
-    monkeypatch.setattr(_concurrency, "QUEUEING_MAX", 1000)
-    monkeypatch.setattr(_concurrency, "NEARBY", 1000)
+def no_timeouts(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(_link, "TICK_MAX", 0)
 
 
 @asynccontextmanager
 async def warm(address: str) -> AsyncIterator[aio.Client]:
     async with aio.Client(address, relocate=False, timeout=60) as client:
-        await asyncio.gather(*(client.exists("/") for _ in range(_concurrency.SAMPLES)))
+        await client.exists("/")
         yield client
 
 

@@ -3,7 +3,7 @@
 // The regular slots keep a nearby server busy. On a distant one, round trips limit the rate, so small
 // requests may also use extra slots. So may those that can be bundled, at any distance. More requests
 // would only harm a congested link or server, so an extra slot is good for one attempt, and any sign of
-// congestion suspends extra slots and bundles.
+// congestion suspends their use.
 
 import { connections } from "./link.js";
 import { until } from "./signals.js";

@@ -278,10 +278,9 @@ export class Transport {
       ...request.headers,
       ...(credentials.authorization && { Authorization: credentials.authorization }),
     };
-    const { calm, distant } = this.#concurrency.requests;
-    const extra = slot?.kind === "extra" && (distant || !slot.bundles);
+    const extra = slot?.kind === "extra" && (this.#concurrency.requests.distant || !slot.bundles);
     const lane = stream || waitMs > 0 ? "long" : (request.lane ?? (extra ? "extra" : "short"));
-    const kind = calm && slot?.bundles && !extra && call.failures === 0 ? request.kind : undefined;
+    const kind = this.#reached && slot?.bundles && !extra && call.failures === 0 ? request.kind : undefined;
     const limit = waitMs + (request.attemptMs ?? Math.min(attemptTimeout * 2 ** call.timeouts, 30_000));
     const message = { lane, method: request.method, target: `${request.path}?${query}`, fields, body: request.body, kind, stream };
     const exchange = new Exchange(message, limit, lane === "long" ? this.pacer : undefined);

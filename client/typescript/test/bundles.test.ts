@@ -4,18 +4,13 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import { BadRequestError, Client, ConflictError, NoNodeError } from "coxswain";
-import { Concurrency } from "../dist/concurrency.js";
 import { startCluster } from "./cluster.js";
 import { type Gate, relay } from "./relay.js";
 
 const [server] = (await startCluster(1)).keys();
 
-/** Returns a client of a calm and nearby server, and the bundles that it sends. */
+/** Returns a client that has reached the server, and the bundles that it sends. */
 async function warm(t: TestContext, gate: Gate = () => true): Promise<{ client: Client; bundles: string[] }> {
-  const { noteResponse } = Concurrency.prototype;
-  t.mock.method(Concurrency.prototype, "noteResponse", function (this: Concurrency, url: string) {
-    noteResponse.call(this, url, 1);
-  });
   const bundles: string[] = [];
   const between = await relay(server!, (data, source) => {
     if (data.includes("POST /v1/bundles")) bundles.push(data.toString());
@@ -26,7 +21,7 @@ async function warm(t: TestContext, gate: Gate = () => true): Promise<{ client: 
     await client.close();
     between[Symbol.dispose]();
   });
-  await Promise.all(Array.from({ length: 16 }, () => client.exists("/")));
+  await client.exists("/");
   return { client, bundles };
 }
 

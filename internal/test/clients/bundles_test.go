@@ -30,7 +30,7 @@ import (
 
 var (
 	bundlesSeed  = flag.Uint64("bundles.seed", 0, "seed of TestInteropBundledCallsAreLinearizable; 0 picks one")
-	bundlesCalls = flag.Int("bundles.calls", 120, "calls of each caller in that test")
+	bundlesCalls = flag.Int("bundles.calls", 80, "calls of each caller in that test")
 )
 
 const bundleCallers, bundleKeys = 48, 12
@@ -153,7 +153,7 @@ func TestInteropBundledCallsAreLinearizable(t *testing.T) {
 	}()
 
 	orders := map[string]int{"": 0} // by value: its position among all writes
-	throttledFrom := bundleCallers * *bundlesCalls / 3
+	throttledFrom, lifted := bundleCallers**bundlesCalls/3, false
 	for e := range events.C() {
 		if e.Path == "/end" {
 			break
@@ -163,11 +163,11 @@ func TestInteropBundledCallsAreLinearizable(t *testing.T) {
 			t.Errorf("%.40q was applied twice", e.Data)
 		}
 		orders[string(e.Data)] = len(orders)
-		switch len(orders) {
-		case throttledFrom:
-			s.limitWrites(50)
-		case throttledFrom + 600:
+		if n := len(orders); n == throttledFrom {
+			s.limitWrites(20)
+		} else if n >= throttledFrom+200 && n%20 == 0 && !lifted && s.hasThrottled() {
 			s.limitWrites(0)
+			lifted = true
 		}
 	}
 	check(t, events.Err())
