@@ -43,7 +43,7 @@ class Bundler:
         self._scheduled = False
 
     def add(self, exchange: Exchange) -> None:
-        """Send a lone exchange at once, and any other once the program has started its remaining calls."""
+        """Send a lone exchange at once, and any other at the end of this turn of the event loop."""
         self._active.add(exchange)
         self._queued[exchange] = None
         if len(self._active) == 1:

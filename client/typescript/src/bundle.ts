@@ -3,6 +3,7 @@
 // The server runs each as if it had come alone, so each keeps its own idempotency key, timeout and
 // retries. Only a first attempt is bundled.
 
+import { setImmediate } from "node:timers";
 import { Exchange, type Failure, type Message } from "./exchange.js";
 
 const membersMax = 32;
@@ -31,17 +32,18 @@ export class Bundler {
 
   constructor(private readonly link: Carrier) {}
 
-  /** Sends a lone exchange at once, and any other once the program has started its remaining calls. */
+  /** Sends a lone exchange at once, and any other at the end of this turn of the event loop. */
   add(exchange: Exchange): void {
     this.#active.add(exchange);
     this.#queued.add(exchange);
-    if (this.#active.size === 1) return this.flush();
-    if (this.#scheduled) return;
+    if (this.#active.size === 1) this.#flush();
+    else this.flushSoon();
+  }
+
+  flushSoon(): void {
+    if (this.#scheduled || this.#queued.size === 0) return;
     this.#scheduled = true;
-    process.nextTick(() => {
-      this.#scheduled = false;
-      this.flush();
-    });
+    setImmediate(() => this.#flush());
   }
 
   remove(exchange: Exchange): void {
@@ -50,7 +52,8 @@ export class Bundler {
   }
 
   /** Sends the queued exchanges, as far as connections are available. */
-  flush(): void {
+  #flush(): void {
+    this.#scheduled = false;
     for (const first of this.#queued) {
       if (!this.link.free) return;
       this.#queued.delete(first);

@@ -221,7 +221,7 @@ export class Link {
       pool.queued.delete(next);
       this.#dispatch(next);
     }
-    this.#bundler.flush();
+    this.#bundler.flushSoon();
   }
 
   /** Replaces the connections that are not in use. A load balancer may then choose another server. */

@@ -4,11 +4,13 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"time"
 
+	"github.com/coxswain-io/coxswain/internal/network/clientcerts"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway/problem"
 	"github.com/coxswain-io/coxswain/internal/service/budget"
 )
@@ -41,7 +43,9 @@ func sendAlone(reason string) *problem.Problem {
 
 // A bundled is one request of a bundle. It is the [http.ResponseWriter] of that request.
 type bundled struct {
+	bundle  *request
 	request *http.Request
+	input   body
 	index   int
 	header  http.Header
 	status  int // 0 if the request ended without a response
@@ -56,13 +60,44 @@ func (b *bundled) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-// SetReadDeadline and SetWriteDeadline keep [http.ResponseController] from allocating an error.
-func (*bundled) SetReadDeadline(time.Time) error  { return nil }
+// SetWriteDeadline keeps [http.ResponseController] from allocating an error.
 func (*bundled) SetWriteDeadline(time.Time) error { return nil }
 
-// postBundle passes each request through the ordinary handlers, so that it has its own login check,
+// answer is like [Gateway.answer], but uses the login, client and deadline of the bundle.
+func (b *bundled) answer(hr *http.Request, to route) {
+	outer := b.bundle
+	r := &request{
+		Request: hr, w: b, gateway: outer.gateway, route: to, began: outer.began, body: &b.input, bundled: true,
+		lifetime: outer.lifetime, caller: outer.caller, client: outer.shared.Client, shared: outer.shared,
+	}
+	defer r.releaseMemory()
+	if err := r.runBundled(outer.ctx); err != nil && !clientcerts.CloseIfExpired(outer.Request) {
+		writeProblem(b, hr, r.problem(err))
+	}
+}
+
+func (r *request) runBundled(ctx context.Context) (err error) {
+	if err := cmp.Or(r.readQuery(), r.checkGuards()); err != nil {
+		return err
+	}
+	switch {
+	case !r.route.bundles || r.Method != r.route.method:
+		return sendAlone("a bundle cannot contain this request")
+	case r.Header.Get("Authorization") != "" || r.Header.Get(sessionHeader) != "" || r.caller.Stale != (r.query.Get("level") == "stale"):
+		return sendAlone("a request must have the login and level=stale of its bundle, and no session")
+	}
+	if r.ctx, err = r.withSequence(ctx); err != nil {
+		return err
+	}
+	return r.serve()
+}
+
+// postBundle passes each request to its ordinary handler, so that it has its own permission check,
 // idempotency key, limits and outcome.
 func postBundle(r *request) error {
+	if !r.caller.Session.IsZero() {
+		return sendAlone("a bundle cannot use a session")
+	}
 	calls, err := r.readBundle()
 	if err != nil {
 		return err
@@ -83,7 +118,7 @@ func postBundle(r *request) error {
 				}
 				done <- call
 			}()
-			r.gateway.ServeHTTP(call, call.request)
+			r.gateway.dispatch(call, call.request)
 		}()
 	}
 	r.w.Header().Set("Content-Type", mediaBundle)
@@ -128,7 +163,7 @@ func (b *bundled) appendLine(lines []byte) []byte {
 	return fmt.Appendf(lines, "%d %d %s %s\n", b.index, b.status, zxid, bytes.TrimSpace(b.body))
 }
 
-// readBundle parses the requests in r's body, and gives them r's connection and credentials.
+// readBundle parses the requests in r's body.
 func (r *request) readBundle() (calls []*bundled, _ error) {
 	if len(r.body.data) >= smallBodyBytes {
 		return nil, sendAlone("the bundle is too large")
@@ -142,20 +177,14 @@ func (r *request) readBundle() (calls []*bundled, _ error) {
 			return nil, sendAlone("the bundle has too many requests")
 		}
 		call, err := http.ReadRequest(source)
-		var body []byte
+		var data []byte
 		if err == nil {
-			body, err = io.ReadAll(call.Body)
+			data, err = io.ReadAll(call.Body)
 		}
 		if err != nil {
 			return nil, problem.BadRequest("request %d of the bundle: %v", len(calls), err)
 		}
-		call.Body = io.NopCloser(bytes.NewReader(body))
-		call.Host, call.RemoteAddr, call.TLS = r.Host, r.RemoteAddr, r.TLS
-		call.ProtoMajor, call.ProtoMinor = 1, 1
-		for _, name := range []string{"Authorization", "Traceparent"} {
-			call.Header[name] = r.Header[name]
-		}
 		call.Header.Set("Accept", mediaJSON)
-		calls = append(calls, &bundled{request: call.WithContext(r.Context()), index: len(calls), header: http.Header{}})
+		calls = append(calls, &bundled{bundle: r, request: call.WithContext(r.Context()), input: body{data: data}, index: len(calls), header: http.Header{}})
 	}
 }

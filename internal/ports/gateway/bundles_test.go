@@ -63,6 +63,7 @@ func TestBundledRequestsHaveTheirOwnOutcomes(t *testing.T) {
 			{"GET /v1/nodes/a/../b", "", "", 400, "component"},
 			{"GET /v1/watch/a", "", "", 421, "SendAlone"},
 			{"HEAD /v1/nodes/a", "", "", 421, ""},
+			{"GET /v1/nodes/a?level=stale", "", "", 421, "SendAlone"},
 			{"POST /v1/bundles", "", "", 421, "SendAlone"},
 		}
 		s.bundle(t, steps)
@@ -109,7 +110,8 @@ func TestBundleHasOnlyItsCallersRights(t *testing.T) {
 		steps := []step{
 			{"GET /v1/nodes/own", "", "", 200, "mine"},
 			{"GET /v1/nodes/secret", "", "", 403, "NoAuth"}, // which does not reveal that it is large
-			{"PUT /v1/nodes/secret", "", basic("root", "secret"), 403, "NoAuth"},
+			{"PUT /v1/nodes/secret", "", "", 403, "NoAuth"},
+			{"PUT /v1/nodes/secret", "", basic("root", "secret"), 421, "login"},
 		}
 		s.bundle(t, steps, "Authorization: Bearer "+token.Reveal())
 		s.expect(t, 401, "POST /v1/bundles", bundleOf(steps...))
@@ -126,7 +128,7 @@ func TestBundledRequestDelaysNoOtherAndIsAbandoned(t *testing.T) {
 		cluster.Partition([]int{follower}, []int{leader, third})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		body := bundleOf(step{request: "PUT /v1/nodes/key", body: "old"}, step{request: "GET /v1/nodes/key?level=stale"})
+		body := bundleOf(step{request: "PUT /v1/nodes/key", body: "old"}, step{request: "GET /v1/nodes/key?level=session"})
 		r, err := http.NewRequestWithContext(ctx, "POST", alone.url+"/v1/bundles", strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)

@@ -67,6 +67,7 @@ func newGateway(s Server, prober *healthcheck.Prober, streams int) *Gateway {
 			g.mux.HandleFunc(r.method+" "+base, answer)
 		}
 	}
+	g.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { writeProblem(w, r, g.unknownPath(r)) })
 	return g
 }
 
@@ -96,11 +97,19 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeProblem(w, r, p)
 		return
 	}
-	if _, pattern := g.mux.Handler(r); pattern != "" {
+	g.dispatch(w, r)
+}
+
+// dispatch passes r to its route. It rejects the paths that the mux would redirect or not describe.
+func (g *Gateway) dispatch(w http.ResponseWriter, r *http.Request) {
+	switch path := r.URL.EscapedPath(); {
+	case !strings.HasPrefix(path, "/"):
+		writeProblem(w, r, g.unknownPath(r))
+	case strings.Contains(path, "//") || strings.Contains(path+"/", "/./") || strings.Contains(path+"/", "/../"):
+		writeProblem(w, r, problem.BadRequest("the path contains an empty, . or .. component"))
+	default:
 		g.mux.ServeHTTP(w, r)
-		return
 	}
-	writeProblem(w, r, g.unknownPath(r))
 }
 
 // refusal returns the error response for a request that must be rejected before routing, or nil if
@@ -111,9 +120,6 @@ func (g *Gateway) refusal(r *http.Request) *problem.Problem {
 	}
 	if !g.hostAllowed(r) {
 		return &problem.Problem{Status: http.StatusForbidden, Code: "Host", Detail: "requests without a login must use localhost or an IP address as the host, to prevent DNS rebinding"}
-	}
-	if path := r.URL.EscapedPath(); strings.Contains(path, "//") || strings.Contains(path+"/", "/./") || strings.Contains(path+"/", "/../") {
-		return &problem.Problem{Status: http.StatusBadRequest, Code: "BadArguments", Detail: "the path contains an empty, . or .. component"}
 	}
 	return nil
 }
@@ -140,7 +146,7 @@ func (g *Gateway) unknownPath(r *http.Request) *problem.Problem {
 	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete} {
 		other := *r
 		other.Method = method
-		if _, pattern := g.mux.Handler(&other); pattern != "" {
+		if _, pattern := g.mux.Handler(&other); pattern != "" && pattern != "/" {
 			allowed = append(allowed, method)
 		}
 	}
@@ -163,6 +169,10 @@ const (
 // meantime, answer reattaches the session and retries, unless a write may already have been
 // applied.
 func (g *Gateway) answer(w http.ResponseWriter, hr *http.Request, to route) {
+	if call, ok := w.(*bundled); ok {
+		call.answer(hr, to)
+		return
+	}
 	began, body := time.Now(), new(body)
 	defer body.release()
 	for {

@@ -32,7 +32,7 @@ func (r *request) checkGuards() error {
 	for _, name := range []string{
 		sessionHeader, holdHeader, keyHeader, ifMatch, ifNoneMatch, "If-Unmodified-Since", "If-Modified-Since", "If-Range", "If",
 	} {
-		values := r.Header.Values(name)
+		values := r.Header[name]
 		// Allow these headers on a GET even if the route does not support them. Caches add them to
 		// reads, and ignoring them is safe because a full response is always correct.
 		harmless := r.route.method == http.MethodGet && slices.Contains([]string{keyHeader, ifNoneMatch, "If-Modified-Since", "If-Range"}, name)

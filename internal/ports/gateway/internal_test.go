@@ -83,11 +83,13 @@ func FuzzBundle(f *testing.F) {
 	f.Add([]byte("GET /v1/nodes/a HTTP/1.1\r\nAuthorization: x\r\n\r\nPUT /v1/nodes/a HTTP/1.1\r\nContent-Length: 1\r\n\r\na"))
 	f.Add([]byte("PUT http://host/v1/nodes/a HTTP/2.0\nTransfer-Encoding: chunked\n\n1\r\na\r\n0\r\n\r\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		calls, _ := (&request{Request: &http.Request{Host: "outer"}, body: &body{data: data}}).readBundle()
-		for i, call := range calls {
-			if r := call.request; i >= bundledMax || r.Host != "outer" || r.Header.Get("Authorization") != "" || isMultiplexed(r) {
-				t.Errorf("%q: request %d is %+v", data, i, r)
-			}
+		calls, _ := (&request{Request: new(http.Request), body: &body{data: data}}).readBundle()
+		bytes := 0
+		for _, call := range calls {
+			bytes += len(call.request.RequestURI) + len(call.input.data)
+		}
+		if len(calls) > bundledMax || bytes > min(len(data), smallBodyBytes) {
+			t.Errorf("%q has %d requests with %d bytes", data, len(calls), bytes)
 		}
 	})
 }

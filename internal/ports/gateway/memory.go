@@ -45,6 +45,12 @@ func (r *request) memory() *budget.Holder {
 	return r.holder
 }
 
+func (r *request) releaseMemory() {
+	if r.holder != nil {
+		r.holder.Close()
+	}
+}
+
 // keep charges bytes to the memory budget until the request ends, replacing the amount of any
 // earlier call.
 func (r *request) keep(bytes int) error {

@@ -86,17 +86,10 @@ func (r *request) excludeFromDeadline(start time.Time) {
 // run handles the request. It either sends the response, or returns an error without having sent
 // anything.
 func (r *request) run() error {
-	if _, r.bundled = r.w.(*bundled); r.bundled && (!r.route.bundles || r.Method != r.route.method) {
-		return sendAlone("a bundle cannot contain this request")
-	}
 	if err := cmp.Or(r.readQuery(), r.checkGuards()); err != nil {
 		return err
 	}
-	defer func() {
-		if r.holder != nil {
-			r.holder.Close()
-		}
-	}()
+	defer r.releaseMemory()
 	traced, err := r.withSequence(context.WithValue(r.Context(), traceKey{}, traceOf(r.Header.Get("Traceparent"))))
 	if err != nil {
 		return err
@@ -118,6 +111,11 @@ func (r *request) run() error {
 	var cancel context.CancelFunc
 	r.ctx, cancel = context.WithDeadline(traced, r.deadline())
 	defer cancel()
+	return r.serve()
+}
+
+// serve calls the route's handler, once the request has its client and contexts.
+func (r *request) serve() error {
 	if err := r.enterNamespace(); err != nil {
 		return err
 	}
@@ -153,12 +151,12 @@ func (r *request) readQuery() error {
 	if err != nil {
 		return problem.BadRequest("malformed query string: %v", err)
 	}
-	var names []string
-	for _, p := range r.route.params {
-		names = append(names, p.name)
-	}
 	for name, values := range query {
 		if !r.route.has(name) {
+			var names []string
+			for _, p := range r.route.params {
+				names = append(names, p.name)
+			}
 			text := "unknown parameter " + strconv.Quote(name)
 			if meant := usertext.Nearest(name, names); meant != "" {
 				text += ": did you mean " + meant + "?"
