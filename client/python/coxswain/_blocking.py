@@ -206,7 +206,7 @@ def _exit(runner: Runner, hold: aio.Hold, last: bool, error: BaseException | Non
     hold._grant.valid()  # notices a lapse
     if last:
         with suppress(Closed):
-            runner.clean_up(hold._contender.release())
+            runner.clean_up_here(hold._contender.release)
     hold._conclude(error)
 
 
@@ -427,7 +427,7 @@ class Lock[H: Hold](_Decorator):
                         f"deadlock: {hold.node} was acquired on this thread, which cannot release it while "
                         "it waits; pass the hold, or use coxswain.aio.Client for independent tasks"
                     )
-        return self._inner._kind(contender, runner.run(contender.acquire_abortably(timeout)))
+        return self._inner._kind(contender, runner.run_here(contender.acquire_abortably(timeout)))
 
 
 class Client:

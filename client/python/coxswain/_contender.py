@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from . import op
+from ._direct import enter_loop, in_caller
 from ._errors import AuthFailed, Error, HoldLost, SessionExpired, Unavailable, WaitTimeout
 from ._session import POLL, VALID_SHARE, Grant, Session, Sessions
 from ._state import log
@@ -17,6 +18,7 @@ from ._values import Json
 
 RELEASE_WAIT = 5.0  # after which a release continues in the background
 STEP_MIN = 0.25  # between requests, when a server at its limit does not let them wait
+WAIT_HERE = 0.2  # in the calling thread, which does not probe a silent server
 LAST_ATTEMPT = 5.0  # beyond a timeout, for the response that says whether the wait succeeded
 LONG_WAIT = POLL - 1  # a waiter looks for a deadlock when its first full poll returns
 RETRY_MIN, RETRY_MAX = 0.2, 5.0  # between attempts to remove a node, while the cluster rejects them
@@ -40,16 +42,18 @@ class Contender:
     acknowledged: bool = False
     _session: Session | None = None
     _unsettled: tuple[Request, Callable[[], None]] | None = None  # sent, with an unknown outcome
+    _return: tuple[Request, Callable[[], None]] | None = None  # the write that ends the hold
     _removal: asyncio.Task[None] | None = None  # the first attempt
     _gave_back: bool = False
     _acquiring: asyncio.Task[Any] | None = None
     _aborted: bool = False
+    _started: float = 0  # of a first step in the calling thread
 
     async def acquire(self, timeout: float | None) -> Grant:
         """Wait up to timeout for the hold. None means no limit."""
         if timeout is not None and not timeout >= 0:
             raise ValueError(f"timeout must not be negative, not {timeout}")
-        started = time.monotonic()
+        started = self._started or time.monotonic()
         check_at = math.inf if self.takes_item else started + LONG_WAIT
         deadline = started + (math.inf if timeout is None else timeout)
         try:
@@ -72,7 +76,10 @@ class Contender:
         return self._keep(grant)
 
     async def acquire_abortably(self, timeout: float | None) -> Grant:
-        """Like acquire, in a task that abort may cancel."""
+        """Like acquire, in the calling thread and then in a task that abort may cancel."""
+        if in_caller() and (timeout is None or timeout > WAIT_HERE) and (grant := self._acquire_here()):
+            return grant
+        await enter_loop()
         if self._aborted:
             raise asyncio.CancelledError
         self._acquiring = asyncio.current_task()
@@ -80,6 +87,25 @@ class Contender:
             return await self.acquire(timeout)
         finally:
             self._acquiring = None
+
+    def _acquire_here(self) -> Grant | None:
+        """Take the first step without the loop. Unless it returns a grant, acquire continues from there."""
+        session = self.sessions.current
+        if session is None or self.takes_item:
+            return None
+        self._session, self._started = session, time.monotonic()
+        request = self._next_request(WAIT_HERE)
+        request.headers |= session.header
+        if response := session.transport.attempt_here(request):
+            self.state = response.body
+            self._settled()
+            if "hold" in self.state and session.remaining() > 0:
+                grant = self._keep(Grant(session, self.state["hold"]))
+                session.soon(lambda: session.track(grant))
+                return grant
+        elif not request.was_sent:
+            self._settled()
+        return None
 
     async def abort(self) -> None:
         """Like release, if a thread may have left acquire_abortably without cancelling it."""
@@ -133,15 +159,9 @@ class Contender:
 
     async def _step(self, wait: float) -> Grant | None:
         if self._session is None or self._session.ended.is_set():
+            self._settled()
             self._session, self.state = await self.sessions.get(persistent=True), None
-        if self.takes_item:
-            request = Request("POST", self.path + "/take")
-        elif self.state:
-            request = Request("POST", self.path, {"ticket": self.state["ticket"]})
-        else:
-            request = Request("POST", self.path, self.query | {"ticket": "new"}, self.body)
-        request.wait, request.persistent = wait, True
-        self._unsettled = request, self.sessions.transport.number(request)
+        request = self._unsettled[0] if self._unsettled else self._next_request(wait)
         try:
             if not await self._settle(self._session, request):
                 await self._session.call(Request("PUT", "/v1/session", persistent=True))  # has it expired?
@@ -152,6 +172,17 @@ class Contender:
         except SessionExpired:
             self._session = None  # queue again in a new one
             return None
+
+    def _next_request(self, wait: float) -> Request:
+        if self.takes_item:
+            request = Request("POST", self.path + "/take")
+        elif self.state:
+            request = Request("POST", self.path, {"ticket": self.state["ticket"]})
+        else:
+            request = Request("POST", self.path, self.query | {"ticket": "new"}, self.body)
+        request.wait, request.persistent = wait, True
+        self._unsettled = request, self.sessions.transport.number(request)
+        return request
 
     def _lost(self) -> HoldLost:
         error = HoldLost(f"stopped waiting for {self.path}: the waiter's node was deleted")
@@ -182,8 +213,10 @@ class Contender:
     async def release(self) -> None:
         """Remove this contender's node. If it was granted and is gone, the grant counts as lost."""
         session, transport = self._session, self.sessions.transport
-        if transport.inherited:
+        deadline = time.monotonic() + RELEASE_WAIT
+        if transport.inherited or (in_caller() and self._release_here()):
             return
+        await enter_loop()
         if self.grant:
             self.grant.valid()  # notices a lapse
             self.grant.end()
@@ -191,7 +224,30 @@ class Contender:
             return
         if self.state or self._unsettled:
             self._removal = self._removal or transport.spawn(self._remove(session))
-            await asyncio.wait([self._removal], timeout=RELEASE_WAIT)
+            await asyncio.wait([self._removal], timeout=deadline - time.monotonic())
+
+    def _release_here(self) -> bool:
+        """Make the first attempt to release a valid hold without the loop, and report whether it worked."""
+        grant = self.grant
+        if not (grant and grant.valid()) or self.takes_item or self.query.get("compatible"):
+            return False
+        grant.reason = grant.reason or "it was released"
+        grant.session.soon(grant.end)
+        request, done = self._return_of(grant)
+        if not grant.session.transport.attempt_here(request):
+            return False
+        self.state, self._gave_back = None, True
+        done()
+        return True
+
+    def _return_of(self, grant: Grant) -> tuple[Request, Callable[[], None]]:
+        if self._return is None:
+            operation = op.check if self.query.get("compatible") else op.delete
+            body = json.dumps({"then": [operation(grant.node, czxid=grant.fence).body]}).encode()
+            request = Request("POST", "/v1/transactions", {}, body, dict(grant.session.header))
+            request.persistent = request.releases = request.has_fallback = True
+            self._return = request, grant.session.transport.number(request)
+        return self._return
 
     async def _give_back(self, session: Session, grant: Grant) -> bool:
         """End a hold with a write whose result is recorded, and report whether it certainly did nothing.
@@ -200,14 +256,11 @@ class Contender:
         first attempt succeeded or that the hold was gone. It is still needed for the extra node of a
         compatible lock, and if the cluster cannot store the result.
         """
-        operation = op.check if self.query.get("compatible") else op.delete
-        body = json.dumps({"then": [operation(grant.node, czxid=grant.fence).body]}).encode()
-        request = Request("POST", "/v1/transactions", body=body, has_fallback=True)
-        request.persistent = request.releases = True
-        done = session.transport.number(request)
+        request, done = self._return_of(grant)
+        deletes = not self.query.get("compatible")
         try:
             await session.call(request)
-            if operation is op.delete:
+            if deletes:
                 self.state = None
             return False
         except SessionExpired:
@@ -217,7 +270,7 @@ class Contender:
             if e.code in ("NoNode", "Mismatch"):
                 grant.refute("its node was deleted")
                 self.state = None
-            return operation is op.check or not request.was_uncertain
+            return not deletes or not request.was_uncertain
         finally:
             done()
 

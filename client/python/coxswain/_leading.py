@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from ._contender import Contender
+from ._direct import enter_loop
 from ._errors import Closed, Error
 from ._holds import Hold
 from ._runtime import STOP_CHECK
@@ -36,8 +37,12 @@ class Candidate(Contender):
             raise self._lost()
         return grant
 
+    def _acquire_here(self) -> None:
+        """Leave every step to the loop, which watches stop."""
+
     async def release(self) -> None:
         if self._watcher and not self.sessions.transport.inherited:
+            await enter_loop()
             self._watcher.cancel()
         await super().release()
 

@@ -142,6 +142,17 @@ class Runner:
             return self.run(work)
         self.start_soon(work)
 
+    def clean_up_here(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """Like clean_up, but begin in this thread. If that is interrupted, the loop repeats the work."""
+        if asyncio._get_running_loop() is self._loop or os.getpid() != self._pid:
+            return self.start_soon(work())
+        try:
+            self.run_here(work())
+        except BaseException:
+            with suppress(Closed):
+                self.start_soon(work())
+            raise
+
     def start_soon(self, work: Coroutine[Any, Any, None]) -> None:
         """Run work in the loop without waiting for it. A forked child leaves that to its parent."""
         if os.getpid() != self._pid:

@@ -47,7 +47,6 @@ class Grant:
         self.commits = 0  # that were applied, also through nested holds
         self.unsettled = 0  # writes that are in flight, or whose outcome is unknown
         self._on_lost: list[Callable[[], object]] = []
-        self._loop = asyncio.get_running_loop()
 
     def valid(self) -> bool:
         """Read the clock rather than trust a timer, which a blocked loop delays. Thread-safe."""
@@ -66,8 +65,7 @@ class Grant:
     def lose(self, reason: str) -> None:
         if self.reason is None:
             self.reason, self.was_lost = reason, True
-            with suppress(RuntimeError):  # the loop is closed
-                self._loop.call_soon_threadsafe(self._notify)
+            self.session.soon(self._notify)
 
     def refute(self, reason: str) -> None:
         """Record that the release found the hold gone."""
@@ -103,6 +101,7 @@ class Grant:
 class Session:
     def __init__(self, transport: Transport, secret: str, ttl: float, renewed: float) -> None:
         self.transport, self.ttl = transport, ttl
+        self.loop = asyncio.get_running_loop()
         self.header = {"Coxswain-Session": secret}
         self.grants: set[Grant] = set()
         self.has_ephemerals = False  # the program has asked for an ephemeral node
@@ -144,9 +143,23 @@ class Session:
         if self.ended.is_set():
             raise SessionExpired("the session has ended")
         grant = Grant(self, token)
-        self.grants.add(grant)
-        self._watch_soon([grant])
+        self.track(grant)
         return grant
+
+    def track(self, grant: Grant) -> None:
+        if self.ended.is_set():
+            grant.lose("the session has ended")
+        elif grant.reason is None:
+            self.grants.add(grant)
+            self._watch_soon([grant])
+
+    def soon(self, callback: Callable[[], None]) -> None:
+        """Run callback in the loop, from any thread."""
+        try:
+            self.loop.call_soon_threadsafe(callback)
+        except RuntimeError:
+            if not self.loop.is_closed():  # a signal handler has raised it
+                raise
 
     def forget(self, grant: Grant) -> None:
         self.grants.discard(grant)
@@ -289,14 +302,19 @@ class Sessions:
     @property
     def in_use(self) -> bool:
         """Whether closing would take a hold, an instance or an ephemeral node from the program."""
-        session = self._current
-        owns = session and not session.ended.is_set() and (session.grants or session.has_ephemerals)
+        session = self.current
+        owns = session and (session.grants or session.has_ephemerals)
         return bool(owns or self.registrations)
+
+    @property
+    def current(self) -> Session | None:
+        session = self._current
+        return session if session and not session.ended.is_set() else None
 
     async def get(self, persistent: bool) -> Session:
         self.transport.check_loop()
-        if self._current and not self._current.ended.is_set():
-            return self._current
+        if session := self.current:
+            return session
         await enter_loop()
         settings = self.transport.settings
         try:
@@ -333,8 +351,8 @@ class Sessions:
 
     async def end_current(self) -> None:
         """End the session, which frees its locks at once if a server is reachable."""
-        session = self._current
-        if session is None or session.ended.is_set():
+        session = self.current
+        if session is None:
             return
         session.end("the client was closed")
         with suppress(Error, TimeoutError):

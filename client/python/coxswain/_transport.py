@@ -83,6 +83,8 @@ class Request:
     """Set by the transport: an attempt may have been applied, whatever later ones reported."""
     uncertain: bool = False
     """Set by the transport: an attempt may have been applied, and no rejection has ruled that out."""
+    unjudged: _Attempt | None = None
+    """Set by the transport: an attempt that has failed in the calling thread."""
     created: float = field(default_factory=time.monotonic)
 
     @property
@@ -222,18 +224,25 @@ class Transport:
         except IndexError:
             key, sequence = secrets.token_hex(16), 0
         request.headers["Idempotency-Key"], request.query["sequence"] = key, sequence + 1
-        return lambda: self._keys.append((key, sequence + 1))
+        used = [(key, sequence + 1)]
+
+        def done() -> None:
+            with suppress(IndexError):  # a cleanup after a signal may call it again
+                self._keys.append(used.pop())
+
+        return done
 
     async def write(self, request: Request) -> Response:
         """Like call, but apply the request exactly once."""
         if in_caller():
             done = self.number(request)
             try:
-                response = await self._call_directly(request)
+                if response := self.attempt_here(request):
+                    return response
+                if request.unjudged:
+                    return await self._resume(request, request.unjudged)
             finally:
                 done()
-            if response:
-                return response
             await enter_loop()
         # The slots also bound the keys that the cluster stores.
         async with Slot(self._concurrency.requests, request.small, bool(request.kind)) as slot:
@@ -245,11 +254,11 @@ class Transport:
 
     async def call(self, request: Request) -> Response:
         """Send a request that is safe to repeat until it succeeds or fails for good."""
-        if in_caller():
-            response = await self._call_directly(request)
-            if response:
-                return response
-            await enter_loop()
+        if in_caller() and (response := self.attempt_here(request)):
+            return response
+        if request.unjudged:
+            return await self._resume(request, request.unjudged)
+        await enter_loop()
         if request.method != "GET" or request.starts_watch or request.wait:
             return (await self._open(request, stream=False))[0]
         async with Slot(self._concurrency.requests, request.small, bool(request.kind)) as slot:
@@ -277,8 +286,11 @@ class Transport:
             link.reconnect()
         await asyncio.sleep(random.uniform(0.05, 0.2))  # the next request shows whether the server failed
 
-    async def _call_directly(self, request: Request) -> Response | None:
-        """Make the first attempt in the calling thread, or return None without having sent anything."""
+    def attempt_here(self, request: Request) -> Response | None:
+        """Make the first attempt in the calling thread, if the server is known to respond.
+
+        Without a response, pass request to call, which judges that attempt before it retries.
+        """
         link = self._link
         if (
             link is None
@@ -288,23 +300,31 @@ class Transport:
             or time.monotonic() >= min(self._survey.due, self._certificate_due)
         ):
             return None
+        wait = request.wait
         first = self._new_attempt(link, request, stream=False, timeouts=0)
         exchange = first.exchange
-        request.uncertain = True  # in case a signal handler raises before the attempt is judged
+        request.was_sent = request.uncertain = True  # in case a signal handler raises meanwhile
         if not link.direct.send(exchange):
-            request.uncertain = False
+            request.was_sent = request.uncertain = False
+            request.wait = wait
             return None
         if exchange.complete and exchange.status < 300:
             with suppress(Failure):
                 body = _body_of(exchange)
                 self._note_response(link, request)
                 return Response(exchange.headers, body, first.sent)
+        request.unjudged = first
+        return None
+
+    async def _resume(self, request: Request, first: _Attempt) -> Response:
+        """Continue in the loop after attempt_here has failed."""
         try:
             await enter_loop()
         except Closed as e:
             raise _final(request, e) from e
-        request.uncertain = False
-        link.quiet = max(link.quiet, min(exchange.silence, time.monotonic() - link.answered))
+        request.unjudged, request.uncertain = None, False
+        link = first.link
+        link.quiet = max(link.quiet, min(first.exchange.silence, time.monotonic() - link.answered))
         return (await self._open(request, stream=False, first=first))[0]
 
     async def _open(

@@ -63,12 +63,12 @@ func (b *bundled) Write(data []byte) (int, error) {
 // SetWriteDeadline keeps [http.ResponseController] from allocating an error.
 func (*bundled) SetWriteDeadline(time.Time) error { return nil }
 
-// answer is like [Gateway.answer], but uses the login, client and deadline of the bundle.
+// answer is like [Gateway.answer], but uses the login, namespace and deadline of the bundle.
 func (b *bundled) answer(hr *http.Request, to route) {
 	outer := b.bundle
 	r := &request{
 		Request: hr, w: b, gateway: outer.gateway, route: to, began: outer.began, body: &b.input, bundled: true,
-		lifetime: outer.lifetime, caller: outer.caller, client: outer.shared.Client, shared: outer.shared,
+		lifetime: outer.lifetime, caller: outer.caller, client: outer.client, shared: outer.shared, scope: outer.scope,
 	}
 	defer r.releaseMemory()
 	if err := r.runBundled(outer.ctx); err != nil && !clientcerts.CloseIfExpired(outer.Request) {
@@ -85,6 +85,8 @@ func (r *request) runBundled(ctx context.Context) (err error) {
 		return sendAlone("a bundle cannot contain this request")
 	case r.Header.Get("Authorization") != "" || r.Header.Get(sessionHeader) != "" || r.caller.Stale != (r.query.Get("level") == "stale"):
 		return sendAlone("a request must have the login and level=stale of its bundle, and no session")
+	case r.scope != "" && r.query.Has(namespaceParam.name):
+		return sendAlone("the bundle has already selected a namespace")
 	}
 	if r.ctx, err = r.withSequence(ctx); err != nil {
 		return err

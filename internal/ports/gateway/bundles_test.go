@@ -118,6 +118,25 @@ func TestBundleHasOnlyItsCallersRights(t *testing.T) {
 	})
 }
 
+func TestBundleStaysInItsNamespace(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root := startWithSuperUser(t)
+		for _, name := range []string{"a", "b"} {
+			if err := admin.NamespacesOf(root).Create(t.Context(), admin.NamespaceSpec{Namespace: access.Namespace{Name: name}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s, login := serve(t, cluster, 0), basic("root", "secret")
+		s.expect(t, 200, "POST /v1/bundles?namespace=a", bundleOf(step{request: "PUT /v1/nodes/one"}, step{request: "PUT /v1/nodes/two?namespace=b"}), login)
+		s.bundle(t, []step{
+			{"GET /v1/nodes/one?namespace=a", "", "", 200, `"path":"/one"`},
+			{"GET /v1/nodes/one", "", "", 404, ""},
+			{"GET /v1/nodes/two?namespace=a", "", "", 404, ""},
+			{"GET /v1/nodes/two?namespace=b", "", "", 404, ""},
+		}, login)
+	})
+}
+
 func TestBundledRequestDelaysNoOtherAndIsAbandoned(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := servertest.StartVirtual(t, 3)

@@ -162,6 +162,8 @@ func TestOpenAPIMatchesTrafficOfEveryOperation(t *testing.T) {
 		member := `{"member":"a","partitions":["p"]}`
 		joined := s.expect(t, 200, "POST /v1/partitions/p/join", member, session).contender()
 		cover("POST", "/v1/partitions/p/join")
+		s.bundle(t, []step{{"GET /v1/nodes/", "", "", 200, ""}})
+		cover("POST", "/v1/bundles")
 		var failed string
 		for _, end := range []string{"release", "ack", "fail"} {
 			s.expect(t, 201, "POST /v1/queues/q", "job")

@@ -95,6 +95,7 @@ var notInWalk = []string{
 	"makeItemDue", "cancelItem", // in TestQueueIsOperatedInNamespace
 	"failItem", "requeueItem", // in TestReleaseRefundsOrMovesAnItem
 	"getJob", "abortJob", "reportProgress", // in TestJobIsAbortedInNamespace
+	"sendBundle", // in TestBundleStaysInItsNamespace
 	"ackItem", "releaseItem", "releasePermits",
 }
 
