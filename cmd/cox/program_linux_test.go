@@ -132,7 +132,7 @@ func TestWaitingAtATerminal(t *testing.T) {
 	cmd.Env = append(os.Environ(), "TERM=xterm", "COXSWAIN_SERVERS="+strings.Join(cluster.Addrs(), ","))
 	u := openTerminal(t, cmd)
 	u.expects("cox: waiting for /locks/a: held by ")
-	u.expects(", nightly) since ")
+	u.expects(", nightly), requested ")
 	interrupt(t, first)
 	u.expects("mine\r\n")
 	u.types("\x1a")

@@ -28,7 +28,7 @@ func WhyVerb() *command.Verb {
 and shows the owner of any other ephemeral node. A relative PATH must uniquely name a lock,
 semaphore, election, barrier, group, service or config. A PATH without a node may name an etcd lock.
 
-"since" is when the owner made its request. "fence" is that request's transaction ID, as in
+"requested" is when the owner began to wait. "fence" is that request's transaction ID, as in
 COXSWAIN_FENCE. A session expires after its timeout passes without a heartbeat; only the server it
 is attached to knows when the last one arrived. A detached session expires after the time shown.
 Names are chosen by clients and are not verified.

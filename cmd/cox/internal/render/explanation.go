@@ -31,7 +31,7 @@ func NewExplanation(e recipes.Explanation) Answer {
 // PrintText implements Answer.
 func (r *explanation) PrintText(o *Output) {
 	o.Printf("%s: %s\n", r.Path, describePurpose(r.source))
-	rows := [][]string{{"", "node", "since", "fence", "session", "client", "session ends", "label"}}
+	rows := [][]string{{"", "node", "requested", "fence", "session", "client", "session ends", "label"}}
 	for _, c := range r.source.Claims {
 		rows = append(rows, claimRow(r.source, c))
 	}
@@ -137,7 +137,7 @@ func Holders(e recipes.Explanation, self client.SessionID) string {
 		if len(h.Data) > 0 && len(h.Data) <= labelMax {
 			text += ", " + string(h.Data)
 		}
-		all = append(all, text+") since "+age(time.UnixMilli(h.Stat.CtimeMS)))
+		all = append(all, text+"), requested "+age(time.UnixMilli(h.Stat.CtimeMS))+" ago")
 	}
 	return strings.Join(all, ", ")
 }
