@@ -36,6 +36,8 @@ class JobError:
 
 @dataclass(frozen=True)
 class FailedJob(_Payload):
+    """A job that has failed permanently."""
+
     id: str
     data: bytes
     origin: str

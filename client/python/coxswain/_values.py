@@ -92,6 +92,8 @@ class _Payload:
 
 @dataclass(frozen=True)
 class Node(_Payload):
+    """A node's data and metadata."""
+
     path: str
     data: bytes
     stat: Stat
@@ -157,6 +159,8 @@ def event_of(body: Json, position: int) -> Event:
 
 @dataclass(frozen=True)
 class Leader(_Payload):
+    """The current leader of an election."""
+
     term: int
     """The leader's fence, which exceeds that of every earlier leader."""
     data: bytes

@@ -4,6 +4,7 @@ import { type Transport, recipeResource } from "./transport.js";
 import type { Json } from "./values.js";
 import { follow } from "./watch.js";
 
+/** A configuration's value and version. */
 export interface Config<T = unknown> {
   readonly value: T;
   readonly version: number;

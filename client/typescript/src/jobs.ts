@@ -10,6 +10,7 @@ import { type Json, type Payload, payloadOf } from "./values.js";
 
 const ended = ["failed", "finished", "cancelled", "unknown"];
 
+/** A job's state, progress and result. */
 export interface JobStatus {
   /** What `enqueue` returned. */
   readonly id: string;

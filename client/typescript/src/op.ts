@@ -15,6 +15,7 @@ export interface Guards {
   mzxid?: bigint;
 }
 
+/** Options for creating a node. */
 export interface CreateOptions {
   /** Create missing parents. */
   parents?: boolean;
@@ -86,6 +87,7 @@ export function incr(path: string, by = 1): Op {
   return { body: { incr: { path, by } } };
 }
 
+/** Options for enqueueing a job. */
 export interface EnqueueOptions {
   /** From 0 (taken first) to 999; the default is 500. */
   priority?: number;

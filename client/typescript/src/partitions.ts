@@ -13,6 +13,7 @@ import { describe } from "./worker.js";
 const retryPause = 1000;
 const writesMax = 16; // acquisitions, and releases, at a time; each stores an idempotency key
 
+/** Options for owning partitions. */
 export interface PartitionOptions extends CallOptions {
   /** Once it aborts, the member leaves and its partitions are revoked. The call resolves when their work has ended. */
   stop?: AbortSignal;

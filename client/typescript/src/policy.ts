@@ -6,6 +6,7 @@ import { warnOnce } from "./settings.js";
 import type { Query } from "./transport.js";
 import { delayText } from "./values.js";
 
+/** Options for consuming a queue. */
 export interface WorkerOptions {
   /** How many jobs run at a time; by default one. */
   concurrency?: number;

@@ -15,6 +15,7 @@ export interface JobError {
   readonly error: string;
 }
 
+/** A job that has failed permanently. */
 export interface FailedJob extends Payload {
   readonly id: string;
   /** The path of the queue to which the job was added. */
@@ -24,6 +25,7 @@ export interface FailedJob extends Payload {
   readonly errors: readonly JobError[];
 }
 
+/** Options for a recurring job. */
 export interface ScheduleOptions {
   /** The rule's time zone, such as "Europe/Berlin"; by default UTC. */
   zone?: string;
@@ -35,6 +37,7 @@ export interface ScheduleOptions {
   runMissed?: boolean;
 }
 
+/** A recurring job of a queue. */
 export interface Schedule {
   readonly name: string;
   readonly cron: string;

@@ -7,6 +7,7 @@ import { statOf } from "./values.js";
 
 const retryPause = 1000;
 
+/** Options for registering a service instance. */
 export interface InstanceOptions {
   /** By default the address is the ID, and replaces an earlier process's instance. */
   id?: string;

@@ -14,6 +14,7 @@ const startTimeout = 60_000;
 const startAttempts = 3; // another process may take a free port first
 const serverPackage = `coxswain-server-${process.platform}-${process.arch}`;
 
+/** A server that runs for a test. */
 export interface TestServer extends AsyncDisposable {
   /** The HTTP address, as HOST:PORT. */
   readonly address: string;

@@ -1,13 +1,16 @@
 // Results, and their decoding from the HTTP API's JSON. A zxid numbers a transaction.
 
+/** The data of a node or job. A string is stored as UTF-8. */
 export type Data = string | Uint8Array;
 
+/** The data of a node or job. */
 export interface Payload {
   readonly data: Buffer;
   /** The data, decoded as UTF-8. */
   readonly text: string;
 }
 
+/** A node's metadata. */
 export interface Stat {
   readonly czxid: bigint;
   readonly mzxid: bigint;
@@ -24,6 +27,7 @@ export interface Stat {
   readonly owner?: string;
 }
 
+/** A node's data and metadata. */
 export interface Node extends Payload {
   readonly path: string;
   readonly stat: Stat;
@@ -43,6 +47,7 @@ export interface Result extends Payload {
   readonly existed?: boolean;
 }
 
+/** The result of a transaction. */
 export interface Outcome {
   /** Whether all conditions held. */
   readonly held: boolean;
@@ -60,6 +65,7 @@ export interface WatchEvent {
   readonly nodes: Node[];
 }
 
+/** The current leader of an election. */
 export interface Leader extends Payload {
   /** The leader's fence, which exceeds that of every earlier leader. */
   readonly term: bigint;
@@ -78,6 +84,7 @@ export interface Claim extends Payload {
   readonly name: string;
 }
 
+/** A registered instance of a service. */
 export interface Instance {
   readonly id: string;
   readonly address: string;
