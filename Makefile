@@ -27,7 +27,7 @@ RUFF = ruff==0.17.9
 MYPY = mypy==2.5.0
 PYTEST = pytest==9.2.0
 # TypeDoc needs the JavaScript compiler API of TypeScript 6, which TypeScript 7 replaced.
-TYPEDOC = typedoc@0.28.20 typedoc-plugin-markdown@4.14.2 typescript@6.0.3
+SITE_TOOLS = minisearch@7.3.1 stemmer@2.0.1 typedoc@0.28.20 typedoc-plugin-markdown@4.14.2 typescript@6.0.3
 GEVENT = gevent==26.9.0
 FASTAPI = fastapi==0.172.0 uvicorn==0.59.1
 # typescript-eslint also needs that API. Type checks use the tsc of client/typescript.
@@ -256,9 +256,9 @@ console-test: clients
 	@mkdir -p bin && { [ -f bin/axe.min.js ] || { npm pack --silent --pack-destination bin $(AXE) >/dev/null && tar -xzf bin/axe-core-*.tgz -C bin --strip-components 1 package/axe.min.js; }; }
 	cd internal/ports/console/browser && AXE=$(CURDIR)/bin/axe.min.js $(TEST) -parallel 4 .
 
-bin/_site/installed: docs/site/requirements.txt
+bin/_site/installed: docs/site/requirements.txt Makefile
 	python3 -m venv $(@D)/python && $(@D)/python/bin/pip install --quiet --disable-pip-version-check --requirement $<
-	npm install --silent --ignore-scripts --no-audit --prefix $(@D) $(TYPEDOC) && touch $@
+	npm install --silent --ignore-scripts --no-audit --prefix $(@D) $(SITE_TOOLS) && touch $@
 
 .PHONY: site site-test
 site: bin/_site/installed client/typescript/node_modules ## build the manual and the references as a static site in bin/site (needs python3 and npm)

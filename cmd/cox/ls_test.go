@@ -2,13 +2,9 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
-	"reflect"
-	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/test/support/testkit"
@@ -72,37 +68,6 @@ func TestListsTakeNoMemory(t *testing.T) {
 		}
 		if grown := more.peakKiB - less.peakKiB; less.peakKiB == 0 || grown > many*200/1024 {
 			t.Errorf("%v takes %d KiB more for %d children more", args, grown, many-few)
-		}
-	}
-}
-
-// ls and du stream their objects field by field, so no type ties them to the JSON reference.
-func TestStreamedJSONMatchesReference(t *testing.T) {
-	t.Parallel()
-	page, err := os.ReadFile("../../docs/shell-json.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	cluster := servertest.Start(t, 1)
-	fill(t, cluster.Client(t), []string{"/a", "/a/b"})
-	for command, options := range map[string]string{"ls": "--page 1", "ls -l": "--page 1", "ls -R": "", "du": "--memory"} {
-		status, printed, stderr := cox(cluster, "", strings.Fields("--json "+command+" "+options+" /a")...)
-		var fields map[string]any
-		if status != 0 || json.Unmarshal([]byte(printed), &fields) != nil {
-			t.Fatalf("%s exits with %d and prints %s%s", command, status, printed, stderr)
-		}
-		_, table, _ := strings.Cut(string(page), "### Output of `"+command+"`\n")
-		table, _, _ = strings.Cut(table, "\n#")
-		for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)\\??` \\| (\\w*)").FindAllStringSubmatch(table, -1) {
-			name, kind := row[1], reflect.ValueOf(fields[row[1]]).Kind()
-			want := map[string]reflect.Kind{"string": reflect.String, "number": reflect.Float64, "boolean": reflect.Bool, "array": reflect.Slice, "": reflect.Map}
-			if kind != want[row[2]] {
-				t.Errorf("%s prints %s as %v, want %s", command, name, kind, row[2])
-			}
-			delete(fields, name)
-		}
-		if len(fields) > 0 {
-			t.Errorf("the reference of %s lacks %v", command, fields)
 		}
 	}
 }

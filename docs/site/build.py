@@ -4,28 +4,35 @@ It copies the pages into a directory for Zensical, adds the generated references
 navigation from the index. A broken link or anchor fails the build.
 """
 
+import html
 import json
 import os
 import re
 import shutil
 import subprocess
 import sys
+import textwrap
 from collections import Counter
+from itertools import cycle
 from pathlib import Path
 
 import openapi
 import search
 import transcripts
-from definitions import Definitions
+from definitions import Definitions, plain
 
 BUILD, SITE = Path("bin/_site/build"), Path("bin/site")
 PAGES = BUILD / "pages"
 REFERENCE = PAGES / "docs/reference"
+COMPLETED = BUILD / "completed"  # the pages to which tests add tables
+LIBRARIES = Path("bin/_site/node_modules")
+GO = os.environ.get("GO", "go")
 INDEX = Path("docs/README.md")
 PYTHON_MODULES = ["coxswain", "coxswain.aio", "coxswain.op", "coxswain.testing", "coxswain.pytest_plugin"]
 
 FENCED = re.compile(r"(^ *```.*?^ *```$)", re.MULTILINE | re.DOTALL)
 CODE = re.compile(r"`[^`\n]*`")
+TAB = re.compile(r"^\*\*(Go|Python|TypeScript|cox)\*\*\n\n(```.*?^```$)", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"(?<=\]\()[^)#:\s]+(?=[)#])")
 
 
@@ -68,7 +75,9 @@ def convert(page: Path, pending: list[Path]) -> str:
         slugs[slug] += 1
         return f"{match[0]} {{#{slug}{suffix}}}"
 
-    parts = FENCED.split(page.read_text())
+    completed = COMPLETED / page.name
+    text = (completed if page.parent == INDEX.parent and completed.exists() else page).read_text()
+    parts = FENCED.split(TAB.sub(lambda tab: f'=== "{tab[1]}"\n\n{textwrap.indent(tab[2], "    ")}', text))
     for i in range(0, len(parts), 2):
         text = re.sub(r"^#+ (.*)$", heading, LINK.sub(link, parts[i]), flags=re.MULTILINE)
         text = re.sub(r"^ {2,3}(?=\S)", "    ", text, flags=re.MULTILINE)  # the content of a list item
@@ -82,7 +91,7 @@ def convert(page: Path, pending: list[Path]) -> str:
 
 def show_source(source: Path) -> str:
     """Return a page that shows a file, or the files in a directory."""
-    text = f"---\nsearch: {{exclude: true}}\n---\n# `{source}`\n"
+    text = f"# `{source}`\n"
     for file in sorted(source.rglob("*")) if source.is_dir() else [source]:
         if file.is_file():
             title = f"\n## `{file.relative_to(source)}`\n" if file != source else ""
@@ -91,6 +100,9 @@ def show_source(source: Path) -> str:
 
 
 def copy_pages() -> None:
+    COMPLETED.mkdir(parents=True)
+    tests = ["./docs", "./cmd/cox/internal/command", "-count=1", "-run=^Test(MetricsPage|JSONReference)$"]
+    subprocess.run([GO, "test", "-vet=off", *tests, f"-site={COMPLETED.absolute()}"], check=True)
     pending = [Path("README.md"), *sorted(Path("docs").rglob("*.md"))]
     for file in pending:
         if location(file).exists():
@@ -103,10 +115,9 @@ def copy_pages() -> None:
 
 
 def generate_references() -> None:
-    go = os.environ.get("GO", "go")
     for program in "cox", "coxswain":
-        write(REFERENCE / f"{program}.md", run(go, "run", "-tags=reference", f"./cmd/{program}", "markdown"))
-    run(go, "run", "./internal/frontend/reference/api", REFERENCE)
+        write(REFERENCE / f"{program}.md", run(GO, "run", "-tags=reference", f"./cmd/{program}", "markdown"))
+    run(GO, "run", "./internal/frontend/reference/api", REFERENCE)
     routes = openapi.render(json.loads((REFERENCE / "openapi.json").read_text()))
     write(REFERENCE / "http/routes.md", "\n".join(routes) + "\n")
     write(REFERENCE / "http.md", "\nThis site also has a copy of [the OpenAPI document](openapi.json).\n")
@@ -118,7 +129,7 @@ def generate_references() -> None:
     write(REFERENCE / "python/coxswain.md", f"\n::: coxswain._settings.Options\n    {heading}\n")
 
     typescript = REFERENCE / "typescript"
-    run("bin/_site/node_modules/.bin/typedoc", "--options", "docs/site/typedoc.json", "--out", typescript)
+    run(LIBRARIES / ".bin/typedoc", "--options", "docs/site/typedoc.json", "--out", typescript)
     (typescript / "modules.md").unlink()  # the introduction lists them
     for page in typescript.iterdir():
         module = {"index": "coxswain", "testing": "coxswain/testing"}.get(page.stem, title(page))
@@ -159,21 +170,38 @@ def api_pages(introduction: Path) -> list[Path]:
 
 def mark_definitions() -> Definitions:
     definitions = Definitions()
-    for page in sorted((PAGES / "docs").rglob("*.md")):
+    # Search ranks a name's first definition highest, so errors.md must precede http.md, and
+    # monitoring.md must precede alerts.md.
+    for page in sorted((PAGES / "docs").rglob("*.md"), key=lambda p: (p.parent == REFERENCE, p), reverse=True):
         page.write_text(definitions.mark_rows(url(page), page.read_text()))
     for page in REFERENCE / "cox.md", REFERENCE / "coxswain.md":
         page.write_text(definitions.mark_flags(url(page), page.read_text()))
     return definitions
 
 
+def label_cells(table: re.Match[str]) -> str:
+    """Return a table's HTML with the column's title on each cell, which a phone shows instead."""
+    titles = cycle(html.escape(plain(th)) for th in re.findall(r"<th\b.*?</th>", table[0]))
+    return re.sub(r"<td\b", lambda _: f'<td data-label="{next(titles)}"', table[0])
+
+
 def finish_html(definitions: Definitions) -> None:
     for page in sorted(SITE.rglob("*.html")):
-        text = page.read_text()
+        text = re.sub(r"<table>.*?</table>", label_cells, page.read_text(), flags=re.DOTALL)
         if page.parent == SITE / "docs/reference/go":
             text = definitions.move_go_anchors(str(page.relative_to(SITE)), page.stem, text)
         elif not page.is_relative_to(SITE / "source"):
             text = transcripts.mark(text)
         page.write_text(text)
+
+
+def install_search(definitions: Definitions) -> None:
+    write(SITE / "search/index.json", search.index(SITE, PAGES, definitions.found))
+    for script in "dialog.js", "engine.js":
+        shutil.copy(f"docs/site/{script}", SITE / "search")
+    for library, script, terms in ("minisearch", "dist/es/index.js", "LICENSE.txt"), ("stemmer", "index.js", "license"):
+        source = LIBRARIES / library
+        write(SITE / f"search/{library}.js", f"/*\n{(source / terms).read_text()}*/\n{(source / script).read_text()}")
 
 
 def main() -> None:
@@ -185,13 +213,14 @@ def main() -> None:
         write(page, "".join(f"\n- [{title(p)}]({p.relative_to(REFERENCE)})" for p in api_pages(page)))
     definitions = mark_definitions()
     shutil.copy("docs/site/site.css", PAGES)
+    write(BUILD / "theme/main.html", Path("docs/site/main.html").read_text())
     settings = Path("docs/site/mkdocs.yml").read_text()
     write(BUILD / "mkdocs.yml", f"{settings}nav: {json.dumps(navigation())}\n")
     if subprocess.call([sys.executable, "-m", "zensical", "build", "--strict"], cwd=BUILD):
         sys.exit(f"Zensical failed; the pages that it names are in {PAGES}")
     (BUILD / "site").rename(SITE)
     finish_html(definitions)
-    search.extend(SITE, PAGES, definitions.found)
+    install_search(definitions)
     print(f"To read the site, run: python3 -m http.server --bind 127.0.0.1 --directory {SITE}")
 
 

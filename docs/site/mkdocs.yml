@@ -7,7 +7,8 @@ extra_css: [site.css]
 use_directory_urls: false
 theme:
   font: false # the default fonts come from another host
-  features: [content.code.copy, navigation.footer, navigation.sections, search.highlight]
+  custom_dir: theme
+  features: [content.code.copy, content.tabs.link, navigation.footer, navigation.sections]
   palette:
     - {media: "(prefers-color-scheme: light)", scheme: default}
     - {media: "(prefers-color-scheme: dark)", scheme: slate}
@@ -19,8 +20,10 @@ markdown_extensions:
   - toc: {permalink: true, toc_depth: 3}
   - pymdownx.highlight
   - pymdownx.superfences
+  - pymdownx.tabbed: {alternate_style: true}
   - pymdownx.tasklist: {custom_checkbox: true}
 plugins:
+  - search: {enabled: false} # it cannot rank a definition above a mention; see engine.js
   - mkdocstrings:
       handlers:
         python:

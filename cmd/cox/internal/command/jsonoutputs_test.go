@@ -36,9 +36,9 @@ const (
 	noObject      = "No object."
 )
 
-// jsonTables holds the tables of each region of the page.
+// jsonTables holds the tables of each section of the page, by heading.
 var jsonTables = map[string][]jsonTable{
-	"nodes": {
+	"Nodes": {
 		{"create", nodecmd.CreatedRecord{}, ""},
 		{"get", nodecmd.GotRecord{}, "´encoding´ is always ´base64´ with ´-b´, and ´hex´ with ´-x´."},
 		{"get -R, find --values", nodecmd.ValueRecord{}, perNode},
@@ -50,7 +50,7 @@ var jsonTables = map[string][]jsonTable{
 		{"exists", nodecmd.ExistsRecord{}, ""},
 		{"stat", nodecmd.FoundRecord{}, ""},
 	},
-	"trees": {
+	"Trees": {
 		{"ls", streamedNames{}, ""},
 		{"ls -l", streamedEntries{}, ""},
 		{"Child", nodecmd.EntryRecord{}, ""},
@@ -66,7 +66,7 @@ var jsonTables = map[string][]jsonTable{
 		{"getAllChildrenNumber", nodecmd.DescendantsRecord{}, ""},
 		{"getEphemerals", nodecmd.EphemeralsRecord{}, ""},
 	},
-	"export": {
+	"Export and import": {
 		{"export", exportline.Header{}, "The output is the same with and without ´--json´. Its first line has these fields, and ´zxid´ only with ´--zxids´. " +
 			"Each later line is a [node](#exported-node) or a [record](#export-record), unless the [export fails](#failed-export)."},
 		{"Exported node", exportline.Line{}, ""},
@@ -78,19 +78,19 @@ var jsonTables = map[string][]jsonTable{
 		{"import", exportcmd.ImportRecord{}, "With ´--dry-run´, the lines of ´diff´ come first."},
 		{"diff", exportline.Difference{}, "One line per node that differs."},
 	},
-	"transactions": {
+	"Transactions": {
 		{"multi", nodecmd.MultiRecord{}, ""},
 		{"txn", nodecmd.TxnRecord{}, ""},
 		{"Operation result", nodecmd.OpRecord{}, ""},
 		{"sync", nodecmd.SyncRecord{}, ""},
 	},
-	"watches": {
+	"Watches": {
 		{"watch", watchset.EventRecord{}, "One line per event."},
 		{"addWatch", watchcmd.AddedWatchRecord{}, "Events follow, as for ´watch´."},
 		{"removewatches", watchcmd.RemovedWatchesRecord{}, ""},
 		{"printwatches", watchcmd.PrintwatchesRecord{}, ""},
 	},
-	"locks": {
+	"Locks and elections": {
 		{"lock, semaphore, elect", holdcmd.HeldRecord{}, "Printed once the lock, permit or leadership is granted. " + unlessProgram},
 		{"unlock", holdcmd.UnlockedRecord{}, ""},
 		{"semaphore --set", holdcmd.PermitsRecord{}, ""},
@@ -98,12 +98,12 @@ var jsonTables = map[string][]jsonTable{
 		{"barrier", holdcmd.BarrierRecord{}, ""},
 		{"once, limiter", nil, "No object; only the program prints."},
 	},
-	"holders": {
+	"Holders and waiters": {
 		{"why", nodejson.Explanation{}, "One line per path, and then one line per [deadlock](#deadlock)."},
 		{"Claim", nodejson.Claim{}, ""},
 		{"Deadlock", render.NewDeadlock(nil, 0), ""},
 	},
-	"queues": {
+	"Queues": {
 		{"queue put", queuecmd.QueuedRecord{}, ""},
 		{"queue take", queuecmd.ItemRecord{}, unlessProgram},
 		{"queue requeue", queuecmd.RequeuedRecord{}, perJob},
@@ -118,7 +118,7 @@ var jsonTables = map[string][]jsonTable{
 		{"Queue summary", queuecmd.QueueSummary{}, ""},
 		{"queue work, queue progress, queue cancel, queue abort, queue pause, queue resume, queue unschedule", nil, noObject},
 	},
-	"groups": {
+	"Groups and services": {
 		{"group join", servicecmd.JoinedRecord{}, unlessProgram},
 		{"group list", servicecmd.MembersRecord{}, ""},
 		{"group watch", servicecmd.MemberChangeRecord{}, perChange},
@@ -130,14 +130,14 @@ var jsonTables = map[string][]jsonTable{
 		{"service watch", servicecmd.InstanceChangeRecord{}, perChange},
 		{"Instance", servicecmd.InstanceRecord{}, ""},
 	},
-	"configuration": {
+	"Configuration": {
 		{"config get, config set, config rollback, config watch", servicecmd.ConfigRecord{}, "´set´ and ´rollback´ print the new version, and ´watch´ prints one line per version."},
 		{"config history", servicecmd.ConfigHistoryRecord{}, ""},
 		{"config schema", servicecmd.ConfigSchemaRecord{}, ""},
 		{"config list", servicecmd.ConfigListRecord{}, ""},
 		{"Configuration summary", servicecmd.ConfigSummary{}, ""},
 	},
-	"access": {
+	"Access": {
 		{"getAcl", accesscmd.ACLRecord{}, ""},
 		{"setAcl", accesscmd.SetACLRecord{}, "With ´-R´, the other fields describe the node at ´path´."},
 		{"acl check", accesscmd.PermissionRecord{}, "One line per verb."},
@@ -154,7 +154,7 @@ var jsonTables = map[string][]jsonTable{
 		{"access dns", accesscmd.PublishedRecord{}, ""},
 		{"access copy", mirrorcmd.AccessCopy{}, ""},
 	},
-	"namespaces": {
+	"Namespaces and quotas": {
 		{"namespace create, namespace set, namespace delete", accesscmd.NamespaceChangeRecord{}, ""},
 		{"namespace list", accesscmd.NamespacesRecord{}, ""},
 		{"Namespace", nodejson.Namespace{}, ""},
@@ -163,14 +163,14 @@ var jsonTables = map[string][]jsonTable{
 		{"Quota", accesscmd.QuotaRecord{}, "[Limits](limits.md#quotas) explains quotas and their allowances."},
 		{"Quota usage", accesscmd.LimitRecord{}, ""},
 	},
-	"mirrors": {
+	"Mirrors": {
 		{"mirror run, mirror switch", mirror.Event{}, "One line per event."},
 		{"mirror status, mirror promote, mirror reset, mirror source-gone", mirrorcmd.MirrorsRecord{}, ""},
 		{"Mirror", mirrorcmd.MirrorRecord{}, "[Standby clusters](standby.md#monitoring) lists the states."},
 		{"Rejected write", mirrorcmd.DirectWriteRecord{}, ""},
 		{"mirror forget", nil, noObject},
 	},
-	"sessions": {
+	"Sessions": {
 		{"session, session create, connect, login", command.SessionRecord{}, ""},
 		{"sessions", nodejson.Session{}, "One line per session."},
 		{"sessions --watches", statuscmd.WatchingSessionRecord{}, "One line per client. ´id´ is empty for an etcd client."},
@@ -178,7 +178,7 @@ var jsonTables = map[string][]jsonTable{
 		{"kill-session", statuscmd.KilledRecord{}, ""},
 		{"session keep, session end", nil, noObject},
 	},
-	"status": {
+	"Cluster status": {
 		{"status", health.Cluster{}, ""},
 		{"Problem or notice", health.Problem{}, "[Monitoring](monitoring.md#problems) lists the codes."},
 		{"Server", health.Server{}, ""},
@@ -188,7 +188,7 @@ var jsonTables = map[string][]jsonTable{
 		{"Raise", health.Raise{}, "The [automatic raise](upgrade.md#feature-levels) of the feature level."},
 		{"Migration", health.Migration{}, "The progress of a [migration from ZooKeeper](migration.md)."},
 	},
-	"other": {
+	"Other commands": {
 		{"history", command.HistoryRecord{}, ""},
 		{"History entry", command.HistoryEntry{}, ""},
 		{"redo", nil, "The repeated command as plain text, and then that command's output."},
@@ -197,7 +197,7 @@ var jsonTables = map[string][]jsonTable{
 		{"completion", command.CompletionRecord{}, ""},
 		{"help", command.HelpRecord{}, ""},
 	},
-	"shared": {
+	"Shared objects": {
 		{"Stat", nodejson.Stat{}, ""},
 		{"Event", watchset.EventFields{}, `Each watch event is a line of its own, such as ´{"event":{"type":"Created","path":"/app","zxid":"0x4"}}´. ` +
 			"A watch that ends without an event prints the type ´Ended´. The object under ´event´ has these fields:"},

@@ -2,7 +2,6 @@ package command_test
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"go/ast"
 	"path"
@@ -18,9 +17,8 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/verbs"
 	"github.com/coxswain-io/coxswain/internal/test/support/generated"
+	"github.com/coxswain-io/coxswain/server/servertest"
 )
-
-var update = flag.Bool("update", false, "rewrite the generated parts of the JSON reference")
 
 func init() { command.AllVerbs = verbs.All }
 
@@ -82,7 +80,7 @@ func jsonType(t *testing.T, typ reflect.Type) string {
 func TestJSONReference(t *testing.T) {
 	source, regions := generated.NewSource(t, "../../../.."), map[string]string{}
 	for region, tables := range jsonTables {
-		var blocks []string
+		blocks := []string{"## " + region + "\n"}
 		for _, j := range tables {
 			blocks = append(blocks, "### "+j.heading()+"\n")
 			if j.note != "" {
@@ -102,7 +100,7 @@ func TestJSONReference(t *testing.T) {
 		}
 		regions[region] = strings.Join(blocks, "\n")
 	}
-	generated.Regions(t, "../../../../docs/shell-json.md", regions, *update)
+	generated.SitePage(t, "../../../../docs/shell-json.md", regions)
 }
 
 func TestJSONReferenceIsComplete(t *testing.T) {
@@ -141,6 +139,38 @@ func TestJSONReferenceIsComplete(t *testing.T) {
 			if slices.ContainsFunc(declaration.Fields.List, isJSON) && !listed[here+"."+name] && !listed[here+"_test."+name] {
 				t.Errorf("jsonTables lacks the type %s", name)
 			}
+		}
+	}
+}
+
+// ls and du stream their objects field by field, so no type ties them to the JSON reference.
+func TestStreamedJSONMatchesReference(t *testing.T) {
+	servers := strings.Join(servertest.Start(t, 1).Addrs(), ",")
+	cox := func(line string) (fields map[string]any) {
+		var stdout, stderr strings.Builder
+		args := strings.Fields("cox --json -s " + servers + " " + line)
+		status := command.Main(t.Context(), verbs.All(), args, strings.NewReader(""), &stdout, &stderr)
+		if status != 0 || json.Unmarshal([]byte(stdout.String()), &fields) != nil {
+			t.Fatalf("%s exits with %d and prints %s%s", line, status, &stdout, &stderr)
+		}
+		return fields
+	}
+	cox("create /a")
+	cox("create /a/b")
+	source, tables := generated.NewSource(t, "../../../.."), jsonTables["Trees"]
+	kinds := map[string]reflect.Kind{"string": reflect.String, "number": reflect.Float64, "boolean": reflect.Bool, "array": reflect.Slice, "": reflect.Map}
+	for verb, options := range map[string]string{"ls": "--page 1", "ls -l": "--page 1", "ls -R": "", "du": "--memory"} {
+		fields := cox(verb + " " + options + " /a")
+		table := tables[slices.IndexFunc(tables, func(j jsonTable) bool { return j.title == verb })]
+		for _, f := range source.Fields(table.object()) {
+			want := regexp.MustCompile(`^\w*`).FindString(jsonType(t, f.Type))
+			if kind := reflect.ValueOf(fields[f.Name]).Kind(); kind != kinds[want] {
+				t.Errorf("%s prints %s as %v, want %s", verb, f.Name, kind, want)
+			}
+			delete(fields, f.Name)
+		}
+		if len(fields) > 0 {
+			t.Errorf("the reference of %s lacks %v", verb, fields)
 		}
 	}
 }

@@ -7,25 +7,18 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
-// searchScript defines search(term) in a page. It runs the site's search worker on the site's
-// index, and returns the first three results with the text that each one's anchor leads to.
-const searchScript = `(async () => {
-	const index = await (await fetch("search.json")).json();
-	const worker = new Worker(JSON.parse(document.getElementById("__config").textContent).search);
-	const ask = (type, data) => new Promise((resolve, reject) => {
-		worker.onmessage = (event) => resolve(event.data.data);
-		worker.onerror = reject;
-		worker.postMessage({type, data});
-	});
-	await ask(0, index);
+// searchScript defines find(term) in a page. It runs the search dialog, and returns the first
+// three results with the text that each one's anchor leads to.
+const searchScript = `(() => {
 	const pages = {};
-	const describe = async ({id}) => {
-		const {location, title} = index.items[id], [page, anchor] = location.split("#");
-		pages[page] ??= new DOMParser().parseFromString(await (await fetch(page)).text(), "text/html");
-		const target = pages[page].getElementById(anchor);
+	const describe = async (link) => {
+		const location = link.href.replace(/.*?\/coxswain\//, ""), [page, anchor] = location.split("#");
+		pages[page] ??= fetch(page).then(async (r) => new DOMParser().parseFromString(await r.text(), "text/html"));
+		const target = (await pages[page]).getElementById(anchor);
 		let text = target?.textContent ?? "";
 		if (target && !text) { // it marks a line of code, or the comment above that line
 			const rest = new Range();
@@ -33,19 +26,28 @@ const searchScript = `(async () => {
 			rest.setStartAfter(target);
 			text = rest.toString().split("\n").find((line) => !line.trim().startsWith("//"));
 		}
-		return {location, title, text};
+		const [title, place, summary] = [...link.children].map((e) => e.textContent);
+		return {location, title, place, summary, text};
 	};
-	window.search = async (input) => Promise.all((await ask(2, {input})).items.slice(0, 3).map(describe));
+	window.find = async (term) => {
+		const dialog = document.getElementById("search");
+		dialog.querySelector("input").value = term;
+		await dialog.oninput();
+		return Promise.all([...dialog.querySelectorAll("a")].slice(0, 3).map(describe));
+	};
 	return true;
 })()`
 
-type searchResult struct{ Location, Title, Text string }
+type searchResult struct{ Location, Title, Place, Summary, Text string }
+
+// markup matches HTML and Markdown that leaked into text.
+var markup = regexp.MustCompile(`</?(p|a|code|span|div|em|strong|br|mark|pre)\b[^>]*>|&(\w+|#\w+);|\]\(\S*\.md|\{#|\*\*\w|\\_|¶|^Bases:`)
 
 // lastWord matches the unqualified part of a name.
 var lastWord = regexp.MustCompile(`[^ .]+$`)
 
 func TestSiteSearchFindsDefinitions(t *testing.T) {
-	p := openURL(t, serveSite(t, true))
+	p := openURL(t, serveSite(t))
 	p.ctx = p.opened // the usual patience is meant for a few steps
 	evaluate[bool](p, searchScript)
 	for _, kind := range definedNames(t) {
@@ -57,13 +59,27 @@ func TestSiteSearchFindsDefinitions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		found := evaluate[[][]searchResult](p, fmt.Sprintf(`Array.fromAsync(%s, search)`, terms))
+		found := evaluate[[][]searchResult](p, fmt.Sprintf(`Array.fromAsync(%s, find)`, terms))
 		for i, name := range names {
-			title := regexp.MustCompile(`(^| )` + regexp.QuoteMeta(name) + `$`)
+			title := name
+			if strings.Contains(name, " ") { // a flag, whose command is shown below the title
+				title = lastWord.FindString(name)
+			}
+			if len(found[i]) == 0 {
+				t.Errorf("%s finds nothing", name)
+				continue
+			}
+			first := found[i][0]
+			if first.Title != title || !strings.HasSuffix(first.Place, strings.TrimSuffix(strings.TrimSuffix(name, title), " ")) {
+				t.Errorf("%s finds %q in %q first", name, first.Title, first.Place)
+			}
+			if first.Summary == "" || markup.MatchString(first.Summary) || !strings.HasSuffix(first.Place, "API") && strings.Contains(first.Summary, "`") {
+				t.Errorf("%s has the summary %q", name, first.Summary)
+			}
 			text := regexp.MustCompile(`^[^|]{0,40}` + regexp.QuoteMeta(lastWord.FindString(name)))
 			page := regexp.MustCompile(`^docs/(` + kind.pages + `)[^#]*#`)
 			if !slices.ContainsFunc(found[i], func(r searchResult) bool {
-				return page.MatchString(r.Location) && title.MatchString(r.Title) && text.MatchString(r.Text)
+				return page.MatchString(r.Location) && r.Title == title && text.MatchString(r.Text)
 			}) {
 				t.Errorf("%s finds %q first; want its own entry and anchor in %s", name, found[i], kind.pages)
 			}

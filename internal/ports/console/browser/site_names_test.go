@@ -44,7 +44,8 @@ func definedNames(t *testing.T) []nameKind {
 		inSource(t, `os\.(?:Getenv|LookupEnv)\("(\w+)"`, "cmd/cox", "cmd/coxswain", "client"),
 		prefixed("COXSWAIN_", inSource(t, `variable\("([A-Z_]+)"`, "client/typescript/src/settings.ts")))
 	methods := inSource(t, `(?m)^    (?:async )?def ([a-z]\w*)`, "client/python/coxswain/aio.py")
-	python := slices.Concat(prefixed("coxswain.Client.", methods), prefixed("coxswain.aio.Client.", methods),
+	blocking := slices.DeleteFunc(slices.Clone(methods), func(name string) bool { return name == "own_partitions" }) // asyncio only
+	python := slices.Concat(prefixed("coxswain.Client.", blocking), prefixed("coxswain.aio.Client.", methods),
 		prefixed("coxswain.", inSource(t, `(?m)^    "([A-Z]\w+)",`, "client/python/coxswain/__init__.py")),
 		prefixed("coxswain.op.", inSource(t, `(?m)^def ([a-z]\w*)`, "client/python/coxswain/op.py")))
 	typescript := slices.Concat(inSource(t, `(?m)^export class (\w+)`, "client/typescript/src/errors.ts"),

@@ -3,7 +3,7 @@
 package browser
 
 import (
-	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,12 +13,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// The search dialog is in a shadow root, whose changes tab.until does not see.
-const (
-	searchRoot    = `[...document.body.children].find(e => e.shadowRoot)?.shadowRoot`
-	searchStatus  = searchRoot + `.querySelector("dialog[open] [role=status]")?.textContent`
-	searchResults = `[...` + searchRoot + `.querySelectorAll("[role=option]")]`
-)
+const searchResults = `[...document.querySelectorAll("#search[open] a")]`
 
 // searchDialog is a tab in which the site's search is open.
 type searchDialog struct{ *tab }
@@ -26,31 +21,27 @@ type searchDialog struct{ *tab }
 // openSearch opens the search at siteWidths[layout].
 func openSearch(t *testing.T, layout int) searchDialog {
 	t.Helper()
-	p := searchDialog{openURL(t, serveSite(t, true))}
+	p := searchDialog{openURL(t, serveSite(t))}
+	p.ctx = p.opened // the usual patience is meant for a few steps
 	p.do(chromedp.EmulateViewport(siteWidths[layout], 800))
-	p.await(searchRoot)
-	p.clickOn([]chromedp.CSS{".md-search__button", "[data-md-component=search-toggle]"}[layout])
+	p.clickOn("#open-search")
+	p.until(`document.querySelector("#search select").length > 1`) // the index is loaded
 	return p
-}
-
-func (p searchDialog) await(condition string) {
-	p.Helper()
-	evaluate[bool](p.tab, `(async () => { while (!(`+condition+`)) await new Promise(requestAnimationFrame); return true })()`)
 }
 
 // find replaces the search term, and waits for the results.
 func (p searchDialog) find(term string) {
 	p.Helper()
-	evaluate[bool](p.tab, searchRoot+`.querySelector("input").select(), true`)
+	evaluate[bool](p.tab, `document.querySelector("#search input").select(), true`)
 	p.press(kb.Backspace)
-	p.await(searchStatus + ` === ""`) // the index is loaded, and the previous results are gone
+	p.until(searchResults + `.length === 0`)
 	if _, err := chromedp.Call(p.ctx, input.InsertText, input.InsertTextParams{Text: term}); err != nil {
 		p.fail(err)
 	}
-	p.await(searchResults + `.length`)
+	p.until(searchResults + `.length`)
 }
 
-// results returns the targets of the loaded results, such as "settings#limits".
+// results returns the targets of the results, such as "settings#limits".
 func (p searchDialog) results() []string {
 	p.Helper()
 	return evaluate[[]string](p.tab, searchResults+`.map(e => e.pathname.replace(/^\/coxswain\/(docs\/)?|\.html$/g, "") + "#" + e.hash.slice(1))`)
@@ -70,6 +61,14 @@ var searches = []struct{ term, targets string }{
 	{"replace a server", "cluster"},
 	{"failover", "standby"},
 	{"when not to use", "why#when-to-choose-something-else"},
+	{"changelog", "CHANGELOG#changelog"},
+	{"no node", "reference/errors#NoNode"},
+	{"session expired", "reference/errors#SessionExpired"},
+	{"/readyz", "monitoring#/readyz"},
+	{"python lock", "locks python"},
+	{"lock", "locks"},
+	{"before upgrading to 0.11.0", "CHANGELOG#before-upgrading-to-0110"},
+	{"upgrade steps 0.11.0", "CHANGELOG#other-upgrade-steps-for-0110"},
 	{"--history-age", "settings#--history-age"},
 	{"history-age", "settings#--history-age"},
 	{"$COXSWAIN_SERVERS", "connecting#COXSWAIN_SERVERS"},
@@ -98,17 +97,30 @@ func TestSiteSearch(t *testing.T) {
 	}
 }
 
-// The test scrolls through all pages of results, so it also checks that none repeats or is lost.
+func TestSiteSearchShowsNameAndMeaning(t *testing.T) {
+	p := openSearch(t, 1)
+	for term, want := range map[string]string{
+		"--data-dir":              `^--data-dir\nSettings\nstore the server's data in DIR · Default: ./coxswain-data$`,
+		"coxswain_requests_total": `^coxswain_requests_total\nMetrics\nCompleted requests`,
+		"OutcomeUnknown":          `^coxswain.OutcomeUnknown\nPython API\nThe write may have been applied`,
+		"ErrNoNode":               `^client.ErrNoNode\nGo API\nthe node.* is absent`,
+		"Dial":                    `^\w+.Dial\nGo API\nDial `,
+		"cox lock":                `^cox lock\ncox commands\n`,
+		"/v1/locks":               `^[A-Z]+ /v1/locks\S*\nHTTP API\n`,
+	} {
+		p.find(term)
+		if got := evaluate[string](p.tab, searchResults+`[0].innerText.replace(/\n+/g, "\n")`); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("%s shows %q; want %s", term, got, want)
+		}
+	}
+}
+
 func TestSiteSearchRanksChangelogLast(t *testing.T) {
 	p := openSearch(t, 0)
 	inChangelog := func(result string) bool { return strings.HasPrefix(result, "CHANGELOG#") }
 	for _, term := range []string{"upgrade steps", "feature level"} {
 		p.find(term)
 		results := p.results()
-		for total := evaluate[int](p.tab, `parseInt(`+searchStatus+`)`); len(results) < total; results = p.results() {
-			// The next page loads when the end of the list comes into view, so scroll back and forth.
-			p.await(fmt.Sprintf(`%s.at(window.end = ~window.end).scrollIntoView(), %[1]s.length > %d`, searchResults, len(results)))
-		}
 		first := slices.IndexFunc(results, inChangelog)
 		if first < 1 || slices.ContainsFunc(results[first:], func(result string) bool { return !inChangelog(result) }) {
 			t.Errorf("%q finds %q; want the manual and then the changelog", term, results)
@@ -122,16 +134,14 @@ func TestSiteSearchRanksChangelogLast(t *testing.T) {
 func TestSiteSearchFilters(t *testing.T) {
 	p := openSearch(t, 0)
 	p.find("consume")
-	const filter = `[...` + searchRoot + `.querySelectorAll("[role=toolbar] button")].find(e => e.textContent.startsWith("Python API"))`
-	p.await(filter)
-	evaluate[bool](p.tab, filter+`.click(), true`)
-	p.await(searchResults + `.length && ` + searchResults + `.every(e => e.pathname.includes("/reference/python"))`)
+	evaluate[bool](p.tab, `((e) => (e.value = "Python API", e.dispatchEvent(new Event("input", {bubbles: true}))))(document.querySelector("#search select"))`)
+	p.until(searchResults + `.length && ` + searchResults + `.every(e => e.pathname.includes("/reference/python"))`)
 }
 
 func TestSiteSearchOpensRow(t *testing.T) {
 	p := openSearch(t, 0)
 	p.find("coxswain_build_info")
-	p.do(chromedp.Navigate(evaluate[string](p.tab, searchResults+`[0].href`)))
+	p.reloads(func() { p.press(kb.ArrowDown, kb.Enter) })
 	p.await(`(({top, bottom}) => top > 0 && bottom < innerHeight)(document.querySelector("tr :target").getBoundingClientRect())`)
 	if name := evaluate[string](p.tab, `document.querySelector(":target").textContent`); name != "coxswain_build_info" {
 		t.Errorf("the first result leads to %s", name)

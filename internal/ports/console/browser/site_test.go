@@ -3,7 +3,6 @@
 package browser
 
 import (
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -36,9 +35,7 @@ func readSource(t *testing.T, name string) string {
 // serveSite serves the output of make site below a path, as a host of project pages does, and
 // returns its URL. A request for a missing file fails the test. So does a request to another
 // origin, which the browser blocks and reports because of the policy.
-//
-// Without withSearch, the search index is empty. Each page would otherwise load all of it.
-func serveSite(t *testing.T, withSearch bool) string {
+func serveSite(t *testing.T) string {
 	t.Helper()
 	const prefix = "/coxswain/"
 	files := http.StripPrefix(prefix, http.FileServer(http.Dir(siteDir)))
@@ -48,17 +45,20 @@ func serveSite(t *testing.T, withSearch bool) string {
 			t.Errorf("%s needs %s, which the site lacks", r.Referer(), r.URL)
 		}
 		w.Header().Set("Content-Security-Policy", "default-src 'self' 'unsafe-inline' data:")
-		if name == "search.json" && !withSearch {
-			fmt.Fprint(w, `{"config": {"separator": " "}, "items": []}`)
-			return
-		}
 		files.ServeHTTP(w, r)
 	}))
 	t.Cleanup(s.Close)
 	return s.URL + prefix
 }
 
-// layoutFaults lists the broken names, the cut-off signatures and the code under a copy button.
+// await is like until, for conditions that change without a change to the document.
+func (p *tab) await(condition string) {
+	p.Helper()
+	evaluate[bool](p, `(async () => { while (!(`+condition+`)) await new Promise(requestAnimationFrame); return true })()`)
+}
+
+// layoutFaults lists the broken names, the cut-off signatures, the code under a copy button, the
+// code that has more lines than its text, and the table cells that are off a phone's screen.
 const layoutFaults = `((all) => [
 	...all("td code").filter((e) => /^\w+$/.test(e.textContent) || e.id).filter((e) => {
 		const text = new Range();
@@ -68,11 +68,15 @@ const layoutFaults = `((all) => [
 	...all(":is(.signature, .doc-signature) code").filter((e) => e.scrollWidth > e.clientWidth).map((e) => "cut off: " + e.textContent),
 	...all(".md-code__nav").filter((e) => e.getBoundingClientRect().left < e.parentNode.querySelector("code").getBoundingClientRect().right)
 		.map((e) => "covered: " + e.parentNode.textContent),
+	...all("pre > code").filter((e) => !e.closest(".signature, .doc-signature"))
+		.filter((e) => e.clientHeight > (e.textContent.split("\n").length + 2) * parseFloat(getComputedStyle(e).lineHeight))
+		.map((e) => "extra lines: " + e.textContent),
+	...all("td").filter((e) => innerWidth < 400 && e.getBoundingClientRect().right > innerWidth).map((e) => "off the screen: " + e.textContent),
 ])((selector) => [...document.querySelectorAll(selector)])`
 
 // TestSitePages follows every link within the site, and checks each page at both widths.
 func TestSitePages(t *testing.T) {
-	site := serveSite(t, false)
+	site := serveSite(t)
 	p := openURL(t, "about:blank")
 	p.ctx = p.opened // the usual patience is meant for a few pages
 	pages := []string{site}
