@@ -6,5 +6,4 @@
 //  1. Declare it in catalog.go.
 //  2. Increment a counter with counters.Inc, or write a gauge in server/server_metrics.go.
 //  3. Make it change in TestMetrics, or list it there as constant.
-//  4. Regenerate docs/metrics.md with "go test ./docs -run TestMetricsPage -update".
 package metric
