@@ -20,7 +20,8 @@ const [{ default: MiniSearch }, { stemmer }] = await Promise.all(
 );
 
 const SUMMARY_LENGTH = 200;
-const PROSE = ["title", "place", "text"]; // the other fields hold one whole name per line
+const NAMES = ["names", "short", "folded"]; // these fields hold one whole name per line
+const PROSE = ["title", "place", "text"];
 
 /** Splits text into version numbers and words, also within snake_case and CamelCase. */
 const words = (/** @type {string} */ text) => text.match(/\d+(\.\d+)+|[A-Z]+\d*(?![a-z])|[A-Z]?[a-z\d]+/g) ?? [];
@@ -49,9 +50,9 @@ function summary({ text, names }, match) {
  */
 export function engine(entries) {
   const index = new MiniSearch({
-    fields: ["names", "short", "folded", ...PROSE],
+    fields: [...NAMES, ...PROSE],
     tokenize: (/** @type {string} */ text, /** @type {string} */ field) =>
-      PROSE.includes(field) ? words(text).map(stemmer) : text.split("\n"),
+      NAMES.includes(field) ? text.split("\n") : words(text).map(stemmer),
     processTerm: (/** @type {string} */ term) => term,
   });
   for (const e of entries) {

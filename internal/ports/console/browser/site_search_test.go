@@ -38,7 +38,7 @@ func (p searchDialog) find(term string) {
 	if _, err := chromedp.Call(p.ctx, input.InsertText, input.InsertTextParams{Text: term}); err != nil {
 		p.fail(err)
 	}
-	p.until(searchResults + `.length`)
+	p.until(searchResults + `.length || document.querySelector("#search output").textContent`)
 }
 
 // results returns the targets of the results, such as "settings#limits".
