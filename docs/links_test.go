@@ -180,6 +180,9 @@ func helpTexts(t *testing.T) string {
 	all.WriteString(readFile(t, "client/python/coxswain/pytest_plugin.py")) // its fixtures and variable
 	all.WriteString(readFile(t, "client/limits.go"))                        // the Go client's variables
 	all.WriteString(readFile(t, "bench/peers/main.go"))                     // its flags; it is in another module
+	for _, flag := range regexp.MustCompile(`Flag\{Name: "([a-z-]+)"`).FindAllStringSubmatch(readFile(t, "bench/peers/grid.go"), -1) {
+		all.WriteString("--" + flag[1] + "\n")
+	}
 	for line := range strings.Lines(readFile(t, "Makefile") + readFile(t, "suites.mk")) {
 		if target, _, ok := strings.Cut(line, ":"); ok {
 			all.WriteString("make " + target + "\n")

@@ -276,7 +276,7 @@ async def test_burst_to_a_distant_server_exceeds_the_lane(cluster: Cluster, http
 
     async def gate(data: bytes) -> bool:
         nonlocal stalled
-        if data.startswith(b"PUT /v1/nodes/burst-stalled"):
+        if data.startswith(b"PUT /v1/config/burst-stalled"):
             stalled += 1
             if stalled > 64:
                 overflowed.set()
@@ -292,7 +292,7 @@ async def test_burst_to_a_distant_server_exceeds_the_lane(cluster: Cluster, http
         watch = client.watch_leader("burst")
         await anext(watch)
         await asyncio.gather(*(client.get("/") for _ in range(16)))
-        writes = [asyncio.create_task(client.put(f"/burst-stalled-{i}", "")) for i in range(100)]
+        writes = [asyncio.create_task(client.set_config(f"burst-stalled-{i}", 1)) for i in range(100)]
         await asyncio.gather(*writes[16:])  # while the lane's own connections are stalled
         overflowed.set()
         await asyncio.gather(*writes)

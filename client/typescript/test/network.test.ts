@@ -227,7 +227,7 @@ for (const shares of [true, false]) {
     let overflow = () => {};
     const overflowed = new Promise<void>((resolve) => (overflow = resolve));
     using link = await relay(server, async (data) => {
-      if (data.includes("PUT /v1/nodes/stalled")) {
+      if (data.includes("PUT /v1/config/stalled")) {
         if (++stalled > 64) overflow();
         await overflowed;
       } else if (data.includes(preface)) {
@@ -240,7 +240,7 @@ for (const shares of [true, false]) {
     const watch = client.watchLeader("burst");
     await watch.next();
     await Promise.all(Array.from({ length: 16 }, () => client.get("/")));
-    const writes = Array.from({ length: 100 }, (_, i) => client.put(`/stalled-${i}`, ""));
+    const writes = Array.from({ length: 100 }, (_, i) => client.setConfig(`stalled-${i}`, 1));
     await Promise.all(writes.slice(16)); // while the lane's own connections are stalled
     overflow();
     await Promise.all(writes);
