@@ -11,6 +11,7 @@ from contextlib import suppress
 from urllib.parse import quote, unquote
 
 from ._direct import enter_loop
+from ._enqueuer import Enqueuer
 from ._errors import Closed, Error, HoldLost, SessionExpired, Unavailable
 from ._exchange import Lane
 from ._pacing import Pacing
@@ -292,6 +293,7 @@ class Sessions:
 
     def __init__(self, transport: Transport) -> None:
         self.transport = transport
+        self.enqueuer = Enqueuer(transport)
         self.exiting = False  # instances must not be registered again
         self.registrations: set[object] = set()
         self._current: Session | None = None

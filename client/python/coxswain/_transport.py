@@ -74,7 +74,7 @@ class Request:
     timeout_min: float = 0
     """Extends the client's timeout."""
     has_fallback: bool = False
-    """Fail on status 429 instead of retrying."""
+    """Fail on status 429 instead of retrying, unless that would end in OutcomeUnknown."""
     outlasts_throttling: bool = False
     """Count the timeout from the latest throttled attempt, and not while it waits for other requests."""
     was_sent: bool = False
@@ -232,6 +232,9 @@ class Transport:
 
         return done
 
+    def slot(self, request: Request) -> Slot:
+        return Slot(self._concurrency.requests, request.small, bool(request.kind))
+
     async def write(self, request: Request) -> Response:
         """Like call, but apply the request exactly once."""
         if in_caller():
@@ -245,7 +248,7 @@ class Transport:
                 done()
             await enter_loop()
         # The slots also bound the keys that the cluster stores.
-        async with Slot(self._concurrency.requests, request.small, bool(request.kind)) as slot:
+        async with self.slot(request) as slot:
             done = self.number(request)
             try:
                 return (await self._open(request, stream=False, slot=slot))[0]
@@ -261,7 +264,7 @@ class Transport:
         await enter_loop()
         if request.method != "GET" or request.starts_watch or request.wait:
             return (await self._open(request, stream=False))[0]
-        async with Slot(self._concurrency.requests, request.small, bool(request.kind)) as slot:
+        async with self.slot(request) as slot:
             return (await self._open(request, stream=False, slot=slot))[0]
 
     async def events(self, request: Request) -> AsyncGenerator[tuple[str | None, Json]]:
@@ -334,9 +337,8 @@ class Transport:
         if request.outlasts_throttling:
             request.created = time.monotonic()
         if first is None and time.monotonic() >= self._give_up(request) and not request.persistent:
-            raise Unavailable(
-                f"gave up after {self._allowed(request):g} s behind other requests of this client"
-            )
+            reason = f"gave up after {self._allowed(request):g} s behind other requests of this client"
+            raise _final(request, Unavailable(reason))
         failures = timeouts = 0
         is_waiter = request.wait > 0
         slots = None
@@ -486,7 +488,8 @@ class Transport:
             self.last_failure = f"{link.url}: {error}"
             self._leave(link)
             return
-        if exchange.status == 429 and request.has_fallback:
+        must_settle = request.uncertain and request.reports_outcome
+        if exchange.status == 429 and request.has_fallback and not must_settle:
             raise _final(request, error)
         if verdict.action == "reload" and not await self._may_retry(request, credentials, login=True):
             raise _final(request, error)

@@ -4,10 +4,11 @@ import asyncio
 import json
 from collections.abc import Mapping, Sequence
 from contextvars import ContextVar
+from typing import Protocol
 
 from ._errors import OutcomeUnknown, SessionExpired
 from ._session import VALID_SHARE, Grant, Session, Sessions
-from ._transport import Request, Response, Transport
+from ._transport import Request, Response
 from ._values import Json, Outcome, outcome_of
 from .op import Op
 
@@ -34,9 +35,11 @@ def involved(grant: Grant | None) -> set[Grant]:
     return {grant, *grant.outer, *enclosing()} if grant else set(enclosing())
 
 
-async def write(
-    transport: Transport, request: Request, grant: Grant | None = None, commits: int = 0
-) -> Response:
+class Writer(Protocol):
+    async def write(self, request: Request) -> Response: ...
+
+
+async def write(writer: Writer, request: Request, grant: Grant | None = None, commits: int = 0) -> Response:
     """Apply request exactly once, and then add commits to the holds involved.
 
     It counts as unsettled while it is in flight. A commit remains so if its outcome is unknown, and
@@ -47,7 +50,7 @@ async def write(
     for hold in holds:
         hold.unsettled += 1
     try:
-        response = await transport.write(request)
+        response = await writer.write(request)
     except BaseException as e:
         for hold in holds:
             hidden = hold.was_lost and isinstance(e, asyncio.CancelledError)

@@ -13,6 +13,7 @@ from ._cache import Cache
 from ._configs import Config, ConfigVersion, config_of, valid_configs, version_of
 from ._contender import Contender
 from ._deletion import Deletion
+from ._enqueuer import Enqueue
 from ._errors import NoNode
 from ._holds import Hold
 from ._items import Item
@@ -378,8 +379,9 @@ class Client:
         """Like enqueue, but also report whether the job was added, which a duplicate is not."""
         options = op._enqueue_options(priority, delay, key, keep)
         if key is None or (isinstance(key, str) and len(key) <= URL_KEY_MAX):
-            request = Request("POST", queue_resource(queue), options, to_bytes(data), kind="write")
-            added = (await write(self._transport, request)).body
+            url = queue_resource(queue)
+            request = Enqueue("POST", url, options, to_bytes(data), kind="write", queue=queue)
+            added = (await write(self._sessions.enqueuer, request)).body
             return Enqueued(added["path"], "existed" not in added)
         result = await self._apply(op._op("enqueue", to_bytes(data), queue=queue, **options))
         return Enqueued(result.path, not result.existed)

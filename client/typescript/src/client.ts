@@ -280,7 +280,7 @@ export class Client {
     const fitsURL = key === undefined || (typeof key === "string" && key.length <= urlKeyMax && key.isWellFormed());
     const query = { priority: priority ?? undefined, delay, key, keep };
     const { path, existed } = fitsURL
-      ? (await this.#transport.write({ method: "POST", path: queueResource(queue), query, body: toBytes(data), kind: "write", signal })).body
+      ? await this.#sessions.enqueuer.write(queue, { method: "POST", path: queueResource(queue), query, body: toBytes(data), kind: "write", signal })
       : await this.#apply(op.enqueue(queue, data, options), { signal });
     return { id: path, added: !existed };
   }

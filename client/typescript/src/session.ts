@@ -2,6 +2,7 @@
 
 import { hostname } from "node:os";
 import { basename } from "node:path";
+import { Enqueuer } from "./enqueuer.js";
 import { ClosedError, HoldLostError, SessionExpiredError } from "./errors.js";
 import type { Lane } from "./exchange.js";
 import { type Instant, Scope, atMost, sleep, until } from "./signals.js";
@@ -261,11 +262,14 @@ export class Session {
 
 /** Opens a session when one is needed, and another after it has ended. */
 export class Sessions {
+  readonly enqueuer: Enqueuer;
   #current?: Session;
   #opening?: Promise<Session>;
   #closing = false;
 
-  constructor(readonly transport: Transport) {}
+  constructor(readonly transport: Transport) {
+    this.enqueuer = new Enqueuer(transport);
+  }
 
   async get(persistent: boolean, signal?: AbortSignal): Promise<Session> {
     for (;;) {

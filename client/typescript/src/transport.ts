@@ -58,7 +58,9 @@ export interface Request {
   attemptMs?: number;
   /** Extends the client's timeout. */
   timeoutMinMs?: number;
-  /** Fail on status 429 instead of retrying. */
+  /** When its timeout began, on the clock of `performance.now`; by default now. */
+  created?: number;
+  /** Fail on status 429 instead of retrying, unless that would end in an OutcomeUnknownError. */
   hasFallback?: boolean;
   /** Count the timeout from the latest throttled attempt, and not while it waits for other requests. */
   outlastsThrottling?: boolean;
@@ -182,10 +184,15 @@ export class Transport {
     return () => this.#keys.push([key, last + 1]);
   }
 
+  /** Runs work once request may be sent. */
+  inSlot<T>(request: Request, work: (slot: Slot) => Promise<T>): Promise<T> {
+    return this.#concurrency.requests.run(slotFor(request), request.signal, work);
+  }
+
   /** Like call, but applies the request exactly once. The slots also bound the keys that the cluster stores. */
   write(request: Request): Promise<Reply> {
     const call = this.#newCall(request, false);
-    return this.#concurrency.requests.run(slotFor(request), request.signal, (slot) => {
+    return this.inSlot(request, (slot) => {
       const done = this.number(request);
       return this.#open(call, slot).finally(done);
     });
@@ -195,7 +202,7 @@ export class Transport {
   call(request: Request): Promise<Reply> {
     const call = this.#newCall(request, false);
     if (request.method !== "GET" || startsWatch(request) || request.waitMs) return this.#open(call);
-    return this.#concurrency.requests.run(slotFor(request), request.signal, (slot) => this.#open(call, slot));
+    return this.inSlot(request, (slot) => this.#open(call, slot));
   }
 
   /** Yields the ID and data, either of which may be absent, of each event until the stream breaks. */
@@ -230,7 +237,7 @@ export class Transport {
 
   #newCall(request: Request, stream: boolean): Call {
     const history = request.history ?? { sent: false, uncertain: false };
-    return { request, stream, history, giveUp: performance.now() + this.#allowed(request), failures: 0, timeouts: 0 };
+    return { request, stream, history, giveUp: (request.created ?? performance.now()) + this.#allowed(request), failures: 0, timeouts: 0 };
   }
 
   /** Repeats a request until it succeeds. The caller must finish the exchange of a stream. */
@@ -238,7 +245,7 @@ export class Transport {
     const { request } = call;
     if (request.outlastsThrottling) call.giveUp = performance.now() + this.#allowed(request);
     if (performance.now() >= call.giveUp && !request.persistent) {
-      throw new UnavailableError(`gave up after ${this.#allowed(request)} ms behind other requests of this client`);
+      throw final(call, new UnavailableError(`gave up after ${this.#allowed(request)} ms behind other requests of this client`));
     }
     for (; ; call.failures++) {
       const limiter = this.#attemptLimiter(call);
@@ -352,7 +359,7 @@ export class Transport {
     if (uncertain) call.request.onUncertain?.();
     const throttledWrite = problem.code === "Throttled" && call.request.query?.sequence !== undefined;
     if ([401, 429].includes(exchange.status) && !throttledWrite && performance.now() < link.trialEnd) return this.#leave(link);
-    if (exchange.status === 429 && call.request.hasFallback) throw final(call, error);
+    if (exchange.status === 429 && call.request.hasFallback && !isUnsettled(call)) throw final(call, error);
     if (action === "fail" || (action === "reload" && !(await this.#mayRetry(call, credentials, true)))) {
       const judged = problem.code && [404, 409, 412].includes(exchange.status); // by the cluster
       if (judged) this.#afterSuccess(link, call.request);
@@ -589,14 +596,17 @@ export class Transport {
   }
 }
 
+/** Persistent writes belong to a contender or a registration, which settles them itself. */
+function isUnsettled({ request, history }: Call): boolean {
+  return history.uncertain && request.query?.sequence !== undefined && !request.persistent;
+}
+
 /**
  * Returns the error that ends a call. Every CoxswainError but one says that nothing changed, including
- * the reason of a hold's signal. Persistent writes belong to a contender or a registration, which
- * settles them itself.
+ * the reason of a hold's signal.
  */
-function final({ request, history: { uncertain } }: Call, error: unknown): unknown {
-  const reportsOutcome = request.query?.sequence !== undefined && !request.persistent;
-  if (!(uncertain && reportsOutcome && error instanceof CoxswainError)) return error;
+function final(call: Call, error: unknown): unknown {
+  if (!(isUnsettled(call) && error instanceof CoxswainError)) return error;
   return new OutcomeUnknownError(`the write may have been applied: ${error.message}`, { cause: error });
 }
 

@@ -210,6 +210,7 @@ func (r *request) runTransaction(
 	var starts [3][]int // for each of the request's operations, the index in parts at which it starts
 	read := 0           // total size of the values read, in bytes
 	for i, part := range [3][]operationJSON{t.If, t.Then, t.Else} {
+		parts[i] = make([]client.Op, 0, len(part))
 		for at := range part {
 			ops, err := part[at].ops(r, fmt.Sprint(i, at))
 			if p, ok := err.(*problem.Problem); ok {
@@ -244,7 +245,7 @@ func (r *request) runTransaction(
 	if err != nil {
 		return answer, err
 	}
-	answer = transactionResultJSON{Held: done.Held, Results: []resultJSON{}}
+	answer = transactionResultJSON{Held: done.Held, Results: make([]resultJSON, 0, len(done.Results))}
 	operations, indexes := t.Then, starts[1]
 	if !done.Held {
 		operations, indexes, answer.Failed = t.Else, starts[2], &done.Failed
