@@ -25,10 +25,23 @@ def host_of(url: str) -> str:
     return unquote(host) if "%25" in host else host
 
 
-class Dialed(asyncio.Protocol):
-    """The base of the protocols that a Dialer connects."""
+class Dialed(asyncio.BufferedProtocol):
+    """The base of the protocols that a Dialer connects.
 
+    They share its buffer, because asyncio would otherwise map and unmap 256 KiB for each read.
+    """
+
+    buffer: memoryview
     _transport: asyncio.Transport
+
+    def get_buffer(self, sizehint: int) -> memoryview:
+        return self.buffer
+
+    def buffer_updated(self, nbytes: int) -> None:
+        self.data_received(bytes(self.buffer[:nbytes]))
+
+    def data_received(self, data: bytes) -> None:
+        raise NotImplementedError
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
@@ -47,6 +60,7 @@ class Dialer:
         self.address: Address | None = None
         """The address that connected last. It is tried first, since moving a session costs a write."""
         self._host, self._resolver = host_of(url), resolver
+        self._buffer = memoryview(bytearray(256 << 10))
         # A zone and the final dot of an absolute name concern only this machine. SNI forbids the dot.
         name = self._host.partition("%")[0].rstrip(".")
         self.name = name if name.isascii() else name.encode("idna").decode()
@@ -62,7 +76,7 @@ class Dialer:
             address, sock = await self._race(addresses)
             self.address = address
             try:
-                return await _attach(protocol(), sock, options)
+                return await _attach(protocol(), self._buffer, sock, options)
             except OSError:
                 addresses.remove(address)
                 if not addresses:
@@ -105,7 +119,10 @@ class Dialer:
         return opened[sock], sock
 
 
-async def _attach[P: Dialed](protocol: P, sock: socket.socket, options: dict[str, Any]) -> P:
+async def _attach[P: Dialed](
+    protocol: P, buffer: memoryview, sock: socket.socket, options: dict[str, Any]
+) -> P:
+    protocol.buffer = buffer
     try:
         await asyncio.get_running_loop().create_connection(lambda: protocol, sock=sock, **options)
     except asyncio.CancelledError:

@@ -18,6 +18,7 @@ from ._http1 import Http1
 
 CONNECTIONS = 16
 POLL = 0.1  # how long a failover or close takes to interrupt a thread
+READ_BYTES = 120 << 10  # from 128 KiB, the C library would map memory for each read
 BODY_BYTES_MAX = 8 << 10  # fits a socket's buffer, so that sending does not block
 
 
@@ -122,7 +123,7 @@ class Direct:
         connection.http.send(exchange)
         while not exchange.ended:
             try:
-                data = connection.sock.recv(1 << 16)
+                data = connection.sock.recv(READ_BYTES)
             except TimeoutError as e:
                 if not _from_socket(e):
                     raise

@@ -1,6 +1,7 @@
 """Concurrent calls share requests, and large values travel raw. A program cannot tell."""
 
 import asyncio
+import base64
 import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -9,7 +10,7 @@ import pytest
 from conftest import Cluster, in_loop
 from relay import Gate, listening, relay
 
-from coxswain import Conflict, NoNode, _link, aio
+from coxswain import BadRequest, Conflict, NoNode, _link, aio
 
 
 @pytest.fixture(autouse=True)
@@ -77,27 +78,57 @@ async def test_rejected_bundle_is_sent_call_by_call(cluster: Cluster) -> None:
 
     async with listening(serve) as address, warm(address) as client:
         for _ in range(3):
-            await asyncio.gather(*(client.enqueue("unbundled", "job") for _ in range(10)))
+            await asyncio.gather(*(client.enqueue("unbundled", "job", delay=60) for _ in range(10)))
         assert (await client.queue_length("unbundled"), rejected, client.state) == (30, 1, "connected")
 
 
-@pytest.mark.parametrize("sent", [False, True])
+@pytest.mark.parametrize("delay", [0, 60], ids=["transaction", "bundle"])
+@pytest.mark.parametrize("stage", ["unsent", "sent", "applied"])
 @in_loop
-async def test_abandoned_write_is_not_applied(cluster: Cluster, sent: bool) -> None:
-    arrived, queue = asyncio.Event(), f"abandoned-{sent}"
+async def test_abandoned_job_is_not_sent_again(cluster: Cluster, delay: int, stage: str) -> None:
+    stalled, cancelled, queue, copies = asyncio.Event(), asyncio.Event(), f"abandoned-{delay}-{stage}", 0
 
     async def gate(data: bytes) -> bool:
-        if b"abandon me" in data:
-            arrived.set()
+        nonlocal copies
+        carries = b"abandon me" in data or base64.b64encode(b"abandon me") in data
+        copies += carries
+        if carries and stage == "sent":
+            stalled.set()
             await asyncio.Event().wait()
+        if b"/items/" in data:
+            await cancelled.wait()
         return True
 
     async with relay(cluster.addresses[0], gate) as address, warm(address) as client:
-        *others, last = [asyncio.create_task(client.enqueue(queue, data)) for data in (*"abc", "abandon me")]
-        await (arrived.wait() if sent else asyncio.sleep(0))
+        jobs = (*"abc", "abandon me")
+        *others, last = [asyncio.create_task(client.enqueue(queue, job, delay=delay)) for job in jobs]
+        await (stalled.wait() if stage == "sent" else asyncio.sleep(0))
+        if stage == "applied":
+            async with aio.Client(cluster.addresses) as observer:
+                while await observer.queue_length(queue) < 4:
+                    pass
         last.cancel()
-        await asyncio.gather(*others)
-        assert (await client.queue_length(queue), arrived.is_set(), client.state) == (3, sent, "connected")
+        await asyncio.wait([last])
+        cancelled.set()
+        ids = await asyncio.gather(*others)
+        assert [(await client.get(id)).text for id in ids] == [*"abc"]
+        assert (await client.queue_length(queue), client.state) == (3 + (stage == "applied"), "connected")
+        assert stage == "applied" or copies == (stage == "sent")
+
+
+@in_loop
+async def test_jobs_share_a_transaction_unless_one_is_rejected(cluster: Cluster) -> None:
+    async with warm(cluster.addresses[0]) as client:
+        ids = await asyncio.gather(*(client.enqueue("shared", str(i), priority=i) for i in range(33)))
+        nodes = [await client.get(id) for id in ids]
+        assert [(node.text, node.path.split("/")[-1][:3]) for node in nodes] == [
+            (str(i), f"{i:03}") for i in range(33)
+        ]
+        assert len({node.stat.czxid for node in nodes}) == 3
+        calls = (client.enqueue("shared", "", priority=priority) for priority in (1, 2, 1000, 3))
+        results = await asyncio.gather(*calls, return_exceptions=True)
+        assert [type(result) for result in results] == [str, str, BadRequest, str]
+        assert await client.queue_length("shared") == 36
 
 
 @in_loop

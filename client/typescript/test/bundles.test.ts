@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
 import { type TestContext, test } from "node:test";
 import { BadRequestError, Client, ConflictError, NoNodeError } from "coxswain";
 import { startCluster } from "./cluster.js";
@@ -49,27 +50,47 @@ test("a rejected bundle is sent call by call", async (t) => {
     if (data.includes("POST /v1/bundles")) data.write("POST /v1/unknown");
     return true;
   });
-  for (let round = 0; round < 3; round++) await Promise.all(Array.from({ length: 10 }, () => client.enqueue("unbundled", "job")));
+  for (let round = 0; round < 3; round++) await Promise.all(Array.from({ length: 10 }, () => client.enqueue("unbundled", "job", { delayMs: 60_000 })));
   assert.deepEqual([await client.queueLength("unbundled"), bundles.length, client.state], [30, 1, "connected"]);
 });
 
-for (const sent of [false, true]) {
-  test(`an abandoned write is not applied, ${sent ? "after" : "before"} its bundle is sent`, async (t) => {
-    const [controller, queue] = [new AbortController(), `abandoned-${sent}`];
-    let arrived = false;
-    const { client } = await warm(t, (data) => {
-      if (!data.includes("abandon me")) return true;
-      arrived = true;
-      controller.abort();
-      return new Promise(() => {});
+for (const delayMs of [0, 60_000]) {
+  for (const stage of ["unsent", "sent", "applied"]) {
+    test(`an abandoned job is not sent again: ${stage}, in a ${delayMs ? "bundle" : "transaction"}`, async (t) => {
+      const [controller, queue] = [new AbortController(), `abandoned-${delayMs}-${stage}`];
+      let copies = 0;
+      const { client } = await warm(t, (data) => {
+        const carries = data.includes("abandon me") || data.includes(btoa("abandon me"));
+        copies += Number(carries);
+        if (data.includes("/items/") && !controller.signal.aborted) return once(controller.signal, "abort").then(() => true);
+        if (!carries || stage !== "sent") return true;
+        controller.abort();
+        return new Promise(() => {});
+      });
+      const others = ["a", "b", "c"].map((data) => client.enqueue(queue, data, { delayMs }));
+      const last = client.enqueue(queue, "abandon me", { delayMs, signal: controller.signal });
+      await using observer = new Client({ servers: server });
+      while (stage === "applied" && (await observer.queueLength(queue)) < 4);
+      if (stage !== "sent") controller.abort();
+      await assert.rejects(last, { name: "AbortError" });
+      assert.deepEqual(await Promise.all(others.map(async (id) => (await client.get(await id)).text)), ["a", "b", "c"]);
+      assert.deepEqual([await client.queueLength(queue), client.state], [stage === "applied" ? 4 : 3, "connected"]);
+      if (stage !== "applied") assert.equal(copies, Number(stage === "sent"));
     });
-    const others = ["a", "b", "c"].map((data) => client.enqueue(queue, data));
-    const last = client.enqueue(queue, "abandon me", { signal: controller.signal });
-    if (!sent) controller.abort();
-    await Promise.all([...others, assert.rejects(last, { name: "AbortError" })]);
-    assert.deepEqual([await client.queueLength(queue), arrived, client.state], [3, sent, "connected"]);
-  });
+  }
 }
+
+test("jobs share a transaction unless one is rejected", async (t) => {
+  const { client } = await warm(t);
+  const numbers = Array.from({ length: 33 }, (_, i) => i);
+  const ids = await Promise.all(numbers.map((priority) => client.enqueue("shared", String(priority), { priority })));
+  const nodes = await Promise.all(ids.map((id) => client.get(id)));
+  assert.deepEqual(nodes.map(({ text, path }) => [text, parseInt(path.split("/").at(-1)!)]), numbers.map((i) => [String(i), i]));
+  assert.equal(new Set(nodes.map(({ stat }) => stat.czxid)).size, 3);
+  const results = await Promise.allSettled([1, 2, 1000, 3].map((priority) => client.enqueue("shared", "", { priority })));
+  assert.deepEqual(results.map((each) => each.status === "rejected" && each.reason.name), [false, false, "BadRequestError", false]);
+  assert.equal(await client.queueLength("shared"), 36);
+});
 
 test("large values are not bundled or encoded", async (t) => {
   const values = [0, 4095, 4096, 16 << 10, (16 << 10) + 1, 500_000].map((size) => randomBytes(size));

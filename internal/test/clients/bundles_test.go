@@ -56,7 +56,7 @@ func planBundleCalls(random *rand.Rand, program string) [][]bundleCall {
 				call.Path = "/absent"
 			case n < 6:
 				call.Op = "conflict"
-			case n < 20:
+			case n < 25:
 				call.Op, call.Path = "enqueue", "/queues/jobs"
 			case n < 50:
 				call.Op = "put"
@@ -67,7 +67,7 @@ func planBundleCalls(random *rand.Rand, program string) [][]bundleCall {
 			if call.Op == "put" && random.IntN(200) == 0 {
 				call.Value += strings.Repeat("x", 20_000)
 			}
-			if random.IntN(300) == 0 {
+			if random.IntN(100) == 0 {
 				call.CancelUS = random.IntN(2) * random.IntN(20_000)
 			}
 			plan[caller] = append(plan[caller], call)
@@ -76,7 +76,7 @@ func planBundleCalls(random *rand.Rand, program string) [][]bundleCall {
 	return plan
 }
 
-// A cuttingProxy cuts the connections of some bundles, before or after the server has run them.
+// A cuttingProxy cuts the connections of some bundles and shared transactions, before or after the server has run them.
 type cuttingProxy struct {
 	http.Handler
 	bundles, cuts atomic.Int64
@@ -89,7 +89,7 @@ func (p *cuttingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	fate := p.random.IntN(40)
 	p.mu.Unlock()
-	if r.URL.Path == "/v1/bundles" {
+	if r.URL.Path == "/v1/bundles" || r.URL.Path == "/v1/transactions" {
 		p.bundles.Add(1)
 		if fate == 1 {
 			p.Handler.ServeHTTP(httptest.NewRecorder(), r)
