@@ -1,6 +1,8 @@
 package browser
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -101,5 +103,57 @@ func TestEditorRecognizesItsOwnLostSave(t *testing.T) {
 			p.until(`!document.querySelector("textarea")`)
 			wantData(t, other, path, c.want)
 		})
+	}
+}
+
+// failNextWrite gives the page's next write the result of a JavaScript expression, without sending it.
+func (p *tab) failNextWrite(result string) {
+	p.Helper()
+	evaluate[bool](p, `((send) => !!(window.fetch = async (url, options) => {
+		if (options.method === "GET") return send(url, options);
+		window.fetch = send;
+		return `+result+`;
+	}))(fetch)`)
+}
+
+func TestDialogIsUncertainOnlyIfTheOutcomeIsUnknown(t *testing.T) {
+	t.Parallel()
+	create(t, connect(t, "other"), "/outcome", "")
+	for name, c := range map[string]struct {
+		status         int
+		fields, button string
+	}{
+		"rejected": {507, `code: "NoSpace"`, "Cancel"},
+		"unknown":  {504, `code: "NoQuorum", outcome: "unknown"`, "Close"},
+		"proxy":    {502, ``, "Close"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := open(t, "#/nodes/outcome")
+			p.click("New child")
+			p.fill("dialog input", "child")
+			p.failNextWrite(fmt.Sprintf(`Response.json({detail: "The write failed.", %s}, {status: %d})`, c.fields, c.status))
+			p.clickOn("dialog .primary")
+			p.shows("The write failed.")
+			if got := evaluate[string](p, `document.querySelector("dialog button").innerText`); got != c.button {
+				t.Errorf("the dialog offers %s, want %s", got, c.button)
+			}
+		})
+	}
+}
+
+func TestLoginReportsAWrongPasswordAfterALostRequest(t *testing.T) {
+	t.Parallel()
+	_, base := startSecured(t, 1, "/app")
+	p := openURL(t, base+"locks")
+	p.fill("input[name=user]", "web")
+	p.fill("input[name=password]", "wrong")
+	p.failNextWrite(`Promise.reject(new TypeError("Failed to fetch"))`)
+	p.clickOn("dialog .primary")
+	p.shows("The server did not respond.")
+	p.clickOn("dialog .primary")
+	const message = `document.querySelector("dialog .error:not([hidden])")?.innerText`
+	p.until(`!(` + message + ` ?? "did not respond").includes("did not respond")`)
+	if got := evaluate[string](p, message); strings.Contains(got, "may have succeeded") {
+		t.Errorf("the dialog says: %s", got)
 	}
 }

@@ -30,18 +30,20 @@ func TestNamespaceIsSelectedOnlyIfNothingIsHidden(t *testing.T) {
 		p := openURL(t, base)
 		p.logIn("web")
 		p.headline("All is well")
+		p.shows("the services below /services, also in each namespace.")
 		failOnce(t, root, "/queues/view", "no such view")
 		p.headline("1 problem")
 		p.shows("/queues/view has 1 failed job")
 		p.until(`document.querySelector("#who select").selectedOptions[0].text === "Whole cluster"`)
 		p.fits("reader")
 		p.click("Services")
-		p.shows("To list a namespace's services, select it")
+		p.shows("Services outside /services are not listed.", "To list a namespace's services, select it")
 		openURL(t, base+"nodes/app/key").shows("shared value")
 		openURL(t, strings.Replace(base, "#", "?namespace=pay#", 1)).headline("All is well in pay")
 	})
 	for _, c := range []struct{ grants, page, text, search string }{
 		{"r /namespaces/pay", "", "All is well in pay", "?namespace=pay"},
+		{"r /namespaces/pay", "", "the services below /services in pay.", "?namespace=pay"},
 		{"r /namespaces/pay", "nodes/namespaces/pay/key", "pay's value", ""},
 		{"r /namespaces/pay\nr /app", "", "Not fully checked", ""},
 		{"r /namespaces/pay\nr /namespaces/shop", "", "Not fully checked", ""},

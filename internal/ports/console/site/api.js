@@ -5,12 +5,13 @@ import {scoped} from "./namespace.js";
 import {address, encodePath, setClock} from "./text.js";
 
 // Problem is an error response, or status 0 for none. uncertain means that a write may have been applied.
+// A response without a code may come from a proxy, which does not know the outcome.
 export class Problem extends Error {
-	constructor(status, {detail, title, code}, method = "GET") {
+	constructor(status, {detail, title, code, outcome}, method = "GET") {
 		super(detail || title || `The server returned status ${status}.`);
 		this.status = status;
 		this.code = code;
-		this.uncertain = method !== "GET" && (status === 0 || status >= 500);
+		this.uncertain = method !== "GET" && (code ? outcome === "unknown" : status === 0 || status >= 500);
 	}
 }
 

@@ -111,7 +111,7 @@ const conflicts = ["Mismatch", "BadVersion", "HoldLost"];
 /**
  * Opens a dialog, and returns whether it was confirmed. If act fails, the dialog stays and shows why.
  * It cannot be dismissed while act runs, because a request cannot be recalled. Once the user has
- * typed in it, only its buttons close it, unless it is disposable.
+ * typed in it, only its buttons close it, unless it is disposable, which means that it changes no data.
  * @param {{title: string, body: unknown, action?: string, act?: (fields: FormData) => unknown, danger?: boolean, dismiss?: string,
  *   disposable?: boolean}} options
  * @returns {Promise<boolean>}
@@ -152,7 +152,7 @@ export function ask({title, body, action, act, danger, dismiss = "Cancel", dispo
 			done = true;
 			return dialog.close();
 		} catch (error) {
-			uncertain ||= error.uncertain;
+			uncertain ||= error.uncertain && !disposable;
 			if (uncertain) cancel.textContent = "Close";
 			problem.textContent = describe(error);
 			problem.hidden = false;

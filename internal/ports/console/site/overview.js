@@ -65,7 +65,7 @@ export function overview(main, _, signal) {
 				found.length > problemsShown && remark(`Only the first ${problemsShown} problems are shown.`),
 				loading && h("p", {class: "muted"}, "Reading…"),
 				unchecked.length > 0 ? remark(`Not fully checked: ${unchecked.join(", ")}.`)
-					: !loading && remark(`Checked: the servers, and the locks, services, queues and quotas${scope}.`)],
+					: !loading && remark(`Checked: the servers, and the locks, the queues, the quotas and the services below /services${scope || ", also in each namespace"}.`)],
 			data.locks && longestWaits(data.locks), data.quotas && trafficCharts(data.quotas.traffic),
 			data.namespaces && namespaceTable(data.namespaces.namespaces), data.cluster && describe(data.cluster),
 		].map((part) => h("div", null, part)));

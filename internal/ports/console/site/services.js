@@ -25,7 +25,8 @@ export function services(main, route, signal) {
 	const filter = h("input", {type: "search", placeholder: "Filter by name, address or tag", "aria-label": "Filter by name, address or tag"});
 	const health = h("select", {"aria-label": "Filter by health"}, Object.keys(healthFilters).map((name) => h("option", null, name)));
 	const list = h("div");
-	main.append(h("div", {class: "title"}, h("h1", null, "Services"), health, filter), list, namespacesNote("services"));
+	main.append(h("div", {class: "title"}, h("h1", null, "Services"), health, filter), list,
+		remark("Services outside /services are not listed."), namespacesNote("services"));
 	patch(list, h("p", {class: "muted"}, "Reading…"));
 	let found, error;
 	const show = () => {
@@ -35,7 +36,7 @@ export function services(main, route, signal) {
 			.filter(matches).filter(healthFilters[health.value]).sort((a, b) => b.failing - a.failing || (a.name < b.name ? -1 : 1));
 		patch(list, error && h("p", {class: "error", role: "alert"}, error.message),
 			some.length > 0 && table("Services", [["Service"], ["Health"], ["Tags"]], some.map(row)),
-			found?.partial ? remark("Only the services that you may read are listed.") : found && !some.length && h("p", {class: "muted"}, found.services.length ? "No services match the filter." : "No services are registered."));
+			found?.partial ? remark("Only the services that you may read are listed.") : found && !some.length && h("p", {class: "muted"}, found.services.length ? "No services match the filter." : "No services are registered below /services."));
 	};
 	filter.oninput = health.onchange = show;
 	follow(signal, listServices, (data, problem) => {
