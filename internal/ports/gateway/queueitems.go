@@ -129,7 +129,8 @@ func getQueues(r *request) error {
 	if err != nil {
 		return err
 	}
-	// Search the whole tree last, so that its limit cannot hide the queues in the usual folders.
+	// Search the whole tree last, so that its limit or failure cannot hide the queues in the usual
+	// folders.
 	if everywhere {
 		roots = append(roots, "/")
 	}
@@ -137,12 +138,12 @@ func getQueues(r *request) error {
 	var paths []string
 	for _, root := range roots {
 		found, complete, err := recipes.FindQueues(r.ctx, r.client, root)
-		if err != nil && (root != "/" || !errors.Is(err, client.ErrNoAuth)) {
+		if err != nil && root != "/" {
 			return err
 		}
 		paths = append(paths, slices.DeleteFunc(found, func(path string) bool { return slices.Contains(paths, path) })...)
 		paths = paths[:min(len(paths), queuesListedMax+1)]
-		answer.Partial = answer.Partial || !complete || len(paths) > queuesListedMax
+		answer.Partial = answer.Partial || err != nil || !complete || len(paths) > queuesListedMax
 	}
 	countable := int64(itemsCountedMax)
 	for _, path := range paths[:min(len(paths), queuesListedMax)] {

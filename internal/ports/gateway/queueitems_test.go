@@ -161,3 +161,15 @@ func TestQueueListsDelayedItemsSoonestFirst(t *testing.T) {
 		}
 	})
 }
+
+func TestQueueListSurvivesAFailedSearchOfTheRoot(t *testing.T) {
+	t.Parallel()
+	c := decoy.Start(t, 1)
+	s, login := serve(t, c.Cluster, 0), "Authorization: Bearer "+c.Member
+	s.expect(t, 201, "POST /v1/queues/kept?namespace="+decoy.Inside, "job", login)
+	body := s.expect(t, 200, "GET /v1/queues?everywhere=true", "", login).body
+	var list struct{ Partial bool }
+	if err := json.Unmarshal([]byte(body), &list); err != nil || !list.Partial || !strings.Contains(body, "/queues/kept") {
+		t.Errorf("got %s, %v; want a partial list with the queue kept", body, err)
+	}
+}
