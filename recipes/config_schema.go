@@ -55,7 +55,8 @@ func (cf *Config[T]) Check(ctx context.Context, value T, options ...ConfigSetOpt
 // that the value is stored beside the schema that it was checked against.
 func (cf *Config[T]) prepare(ctx context.Context, r *revision, ch configChange, value T) (data []byte, ops []client.Op, err error) {
 	for name := range strings.SplitSeq(cf.path, "/") {
-		if name == layout.SchemaName || layout.ParseVersion(name) > 0 {
+		// A config with a history of its own already exists, so writing it adds no false version.
+		if name == layout.SchemaName || layout.ParseVersion(name) > 0 && len(r.kept) == 0 {
 			return nil, nil, fmt.Errorf("%w: the name %s is reserved for a config's schema or history", client.ErrBadArguments, name)
 		}
 	}

@@ -215,8 +215,15 @@ func TestConfigRejectsReservedNames(t *testing.T) {
 		for _, name := range []string{"a", "a/v-9", "a/v-0000000009x"} {
 			must(t, errorOf(recipes.NewConfig[int](c, name).Set(within(t), 1)))
 		}
+		wantError(t, "a history entry", errorOf(recipes.NewConfig[int](c, "a/v-0000000001").Set(within(t), 1)), client.ErrBadArguments)
 		if history, err := recipes.NewConfig[int](c, "a").History(within(t)); len(history) != 1 || err != nil {
 			t.Errorf("history: %+v, %v", history, err)
+		}
+		const existing = "/pay/v-0000000009"
+		must(t, errorOf(c.Multi(within(t), client.CreateOp("/pay", nil), client.CreateOp(existing, []byte("1")),
+			client.CreateOp(existing+"/v-0000000001", []byte(`{"value":1}`)))))
+		if v, err := recipes.NewConfig[int](c, existing).Set(within(t), 2); v.Version != 2 || err != nil {
+			t.Errorf("an existing config: %+v, %v", v, err)
 		}
 	})
 }
