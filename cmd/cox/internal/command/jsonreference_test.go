@@ -100,7 +100,35 @@ func TestJSONReference(t *testing.T) {
 		}
 		regions[region] = strings.Join(blocks, "\n")
 	}
+	known := longFlag.FindAllString(allHelp(t), -1)
+	for region, text := range regions {
+		for _, cited := range longFlag.FindAllString(text, -1) {
+			if !slices.Contains(known, cited) {
+				t.Errorf("the section %q cites %s, which no command has", region, cited)
+			}
+		}
+	}
 	generated.SitePage(t, "../../../../docs/shell-json.md", regions)
+}
+
+var longFlag = regexp.MustCompile(`--[a-z][a-z-]+`)
+
+// allHelp returns the help of cox, and of each command and subcommand.
+func allHelp(t *testing.T) string {
+	topics := []string{"", "all"}
+	for _, v := range verbs.All() {
+		topics = append(topics, v.Name)
+		for _, sub := range v.Subcommands {
+			topics = append(topics, sub.Name)
+		}
+	}
+	var stdout, stderr strings.Builder
+	for _, topic := range topics {
+		if status := command.Main(t.Context(), verbs.All(), strings.Fields("cox help "+topic), strings.NewReader(""), &stdout, &stderr); status != 0 {
+			t.Fatalf("help %s exits with %d: %s", topic, status, &stderr)
+		}
+	}
+	return stdout.String()
 }
 
 func TestJSONReferenceIsComplete(t *testing.T) {
