@@ -39,8 +39,8 @@ func TestPowerLossOfOneServer(t *testing.T) {
 	o.mustTry(t, *powerPoints/3, *powerPoints/24)
 }
 
-// Large records extend the log file instead of overwriting zeros. Every fourth record is small, so
-// the log also switches between the two.
+// Large records extend the log file instead of overwriting zeros. The first ones still get zeros,
+// so the log also switches between the two.
 func TestPowerLossDuringLargeWrites(t *testing.T) {
 	t.Parallel()
 	o := newOutage(t, 1)

@@ -177,8 +177,10 @@ func TestSegmentSkipsZerosAfterLargeSync(t *testing.T) {
 	const records, size = 10, 100_000
 	for i := int64(1); i <= records; i++ {
 		s.save(size, rng)
-		// The first record still gets zeros, and they last for three more.
-		if got := sizeOf(t, path); got%pageBytes != 0 || i > 4 && got > i*size+2*pageBytes {
+		s.save(10, rng) // as a job is followed by its claim and its acknowledgment
+		s.save(10, rng)
+		// The first records still get zeros, until the average has risen.
+		if got := sizeOf(t, path); got%pageBytes != 0 || i > 5 && got > i*size+2*pageBytes {
 			t.Errorf("%d records make the file %d bytes long", i, got)
 		}
 	}
