@@ -8,7 +8,6 @@ import (
 	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/internal/ports/native"
 	"github.com/coxswain-io/coxswain/internal/ports/native/wrongport"
-	"github.com/coxswain-io/coxswain/internal/schema/feature"
 	"github.com/coxswain-io/coxswain/server/internal/bulk"
 	"github.com/coxswain-io/coxswain/server/internal/outbox"
 	"github.com/coxswain-io/coxswain/wire"
@@ -94,7 +93,7 @@ func (c *nativeConn) serve(body []byte) bool {
 			return c.rejectQuotaRequest(req)
 		}
 		var hash state.Fingerprint // computed once here, instead of in Apply on every server
-		if err == nil && req.Idempotency.Key != "" && len(body) > bulk.SmallBytesMax && c.replica.level() >= feature.Fingerprints {
+		if err == nil && req.Idempotency.Key != "" && len(body) > bulk.SmallBytesMax && c.replica.level() >= state.LevelNewest {
 			hash = state.RequestFingerprint(c.id, req)
 		}
 		// Even an invalid write must consume its sequence number.
