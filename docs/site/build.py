@@ -136,6 +136,7 @@ def generate_references() -> None:
         # TypeDoc links these notes to constructors, for which it writes no anchors.
         text = re.sub(r"#+ (Inherited from|Overrides)\n\n\[.*\n", "", page.read_text())
         text = text.replace("```ts\n", "```{.ts .signature}\n")
+        text = re.sub(r"(\\?_){2}namedParameters", "options", text)  # TypeDoc's name for a destructured one
         page.write_text(f"# {module}" + text[text.index("\n") :])
 
 

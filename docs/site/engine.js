@@ -60,17 +60,21 @@ export function engine(entries) {
     index.add({ ...e, names: e.names.join("\n"), short: e.short.join("\n"), folded: [...folded].join("\n") });
   }
   const whole = { tokenize: (/** @type {string} */ name) => [name], bm25: { k: 1.2, b: 0, d: 0.5 } };
-  return (query, part, limit = 50) => {
+  /** @type {(query: string, part: string | undefined, combineWith: string) => {id: number, match: Record<string, string[]>}[]} */
+  const search = (query, part, combineWith) => {
     const queries = [
       { ...whole, queries: [query.trim().replace(/^\$/, "")], fields: ["names", "short"] },
       { ...whole, queries: [fold(query)], fields: ["folded"] },
-      { queries: [query], fields: PROSE, combineWith: "AND", prefix: true },
+      { queries: [query], fields: PROSE, combineWith, prefix: true },
     ];
-    /** @type {{id: number, match: Record<string, string[]>}[]} */
-    const results = index.search({ queries }, {
+    return index.search({ queries }, {
       boost: { names: 2000, short: 200, folded: 10, title: 3, place: 2 },
       boostDocument: (/** @type {number} */ id) => (!part || entries[id].part === part ? entries[id].weight : 0),
     });
+  };
+  return (query, part, limit = 50) => {
+    const withAllWords = search(query, part, "AND");
+    const results = withAllWords.length > 0 ? withAllWords : search(query, part, "OR");
     return results.slice(0, limit).map(({ id, match }) => ({ ...entries[id], text: summary(entries[id], match) }));
   };
 }

@@ -533,6 +533,7 @@ class Client:
         return self._watch(lambda transport: _watches.follow(transport, url, instances_of, query))
 
     async def get_config(self, name: str) -> Config:
+        """Read a configuration, or raise NoNode if it has no value."""
         read = await self._transport.call(Request("GET", recipe_resource("config", name)))
         return Config(
             read.body, int(read.headers["coxswain-version"]), int(read.headers["etag"].strip('"'), 16)
