@@ -136,7 +136,7 @@ class Bundle(Exchange):
             self._bundler.link.finish(self)
 
     def feed(self, data: bytes) -> None:
-        if self.headers.get("content-type") != MEDIA_BUNDLE:
+        if self.media_type != MEDIA_BUNDLE:
             return super().feed(data)
         *lines, self._rest = (self._rest + data).split(b"\n")
         for line in lines:

@@ -56,8 +56,9 @@ class Contender:
         started = self._started or time.monotonic()
         check_at = math.inf if self.takes_item else started + LONG_WAIT
         deadline = started + (math.inf if timeout is None else timeout)
+        limit = None if timeout is None else deadline + LAST_ATTEMPT - time.monotonic()
         try:
-            async with asyncio.timeout(None if timeout is None else timeout + LAST_ATTEMPT):
+            async with asyncio.timeout(limit):
                 while True:
                     await self.sessions.transport.pacer.turn()
                     began = time.monotonic()

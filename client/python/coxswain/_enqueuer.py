@@ -5,8 +5,6 @@ one whose job is abandoned, because that job must not be sent again.
 """
 
 import asyncio
-import base64
-import json
 from dataclasses import dataclass, field, replace
 
 from ._direct import enter_loop, in_caller
@@ -16,29 +14,17 @@ from ._transport import Request, Response, Transport
 JOBS_MAX = 16  # small transactions overlap, and so keep both the client and the server busy
 BYTES_MAX = 4000  # a larger body waits for the server's memory
 THREADS_MAX = 4  # that send their own requests, which is faster than a hand-off until there are many
+_HEAD, _TAIL = b'{"then":[', b"]}"
 
 
-@dataclass
-class Enqueue(Request):
-    queue: str = ""
-
-    @property
-    def shares(self) -> bool:
-        """Whether the job is small, and has no key or delay, which involve further nodes."""
-        return self.small and self.query["key"] is self.query["keep"] is self.query["delay"] is None
-
-    def operation(self) -> str:
-        data = base64.b64encode(self.body or b"").decode()
-        fields = {"queue": self.queue, "base64": data}
-        if self.query["priority"] is not None:
-            fields["priority"] = self.query["priority"]
-        return json.dumps({"enqueue": fields})
+def transaction_of(*operations: bytes) -> bytes:
+    return _HEAD + b",".join(operations) + _TAIL
 
 
 @dataclass(eq=False)
 class _Group:
     request: Request = field(default_factory=lambda: Request("POST", "/v1/transactions", has_fallback=True))
-    jobs: dict[asyncio.Future[Response | None], str] = field(default_factory=dict)
+    jobs: dict[asyncio.Future[Response | None], bytes] = field(default_factory=dict)
     size: int = 0
     sending: asyncio.Timeout | None = None  # expires when a job is abandoned
 
@@ -50,20 +36,18 @@ class Enqueuer:
         self._open: _Group | None = None
 
     async def write(self, request: Request) -> Response:
-        """Like Transport.write, for a request that adds a job."""
-        if not isinstance(request, Enqueue) or not request.shares:
-            return await self._transport.write(request)
+        """Like Transport.write, for a transaction of one small job without a key or a delay."""
         try:
             self._active.add(id(request))
             if len(self._active) > (THREADS_MAX if in_caller() else 1):
                 await enter_loop()
-                if response := await self._join(request, request.operation()):
+                if response := await self._join(request, (request.body or b"")[len(_HEAD) : -len(_TAIL)]):
                     return response
             return await self._transport.write(request)
         finally:
             self._active.discard(id(request))
 
-    async def _join(self, request: Request, job: str) -> Response | None:
+    async def _join(self, request: Request, job: bytes) -> Response | None:
         self._transport.check_loop()
         group = self._open
         if group is None or len(group.jobs) == JOBS_MAX or group.size + len(job) > BYTES_MAX:
@@ -91,7 +75,7 @@ class Enqueuer:
             group.jobs = {result: job for result, job in group.jobs.items() if not result.cancelled()}
             if len(group.jobs) < 2:
                 return
-            group.request.body = f'{{"then":[{",".join(group.jobs.values())}]}}'.encode()
+            group.request.body = transaction_of(*group.jobs.values())
             done = self._transport.number(group.request)
             try:
                 response = await self._commit(group)
@@ -105,7 +89,7 @@ class Enqueuer:
         if response:
             for result, added in zip(group.jobs, response.body["results"], strict=True):
                 if not result.done():
-                    result.set_result(Response(response.headers, added, response.sent))
+                    result.set_result(Response(response.headers, {"results": [added]}, response.sent))
 
     async def _commit(self, group: _Group) -> Response | None:
         """Return the transaction's response, or None if it can no longer be applied."""

@@ -107,6 +107,10 @@ class Exchange:
         return self.ended or (self._waiter is not None and self._waiter.cancelled())
 
     @property
+    def media_type(self) -> str:
+        return self.headers.get("content-type", "").partition(";")[0]
+
+    @property
     def streaming(self) -> bool:
         return self.stream and self.status > 0
 

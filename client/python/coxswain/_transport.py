@@ -738,7 +738,7 @@ def _body_of(exchange: Exchange) -> Json:
     if exchange.status >= 300:
         return _problem_of(exchange.status, body)
     try:
-        if exchange.headers.get("content-type") == MEDIA_ATTACHED:
+        if exchange.media_type == MEDIA_ATTACHED:
             return parse_attached(body)
         return None if exchange.status == 204 else json.loads(body.decode())
     except ValueError:

@@ -10,10 +10,11 @@ from typing import Any, Literal, Self, Unpack, overload
 
 from . import _queues, _watches, op
 from ._cache import Cache
+from ._concurrency import SMALL_BYTES_MAX
 from ._configs import Config, ConfigVersion, config_of, valid_configs, version_of
 from ._contender import Contender
 from ._deletion import Deletion
-from ._enqueuer import Enqueue
+from ._enqueuer import transaction_of
 from ._errors import NoNode
 from ._holds import Hold
 from ._items import Item
@@ -56,8 +57,6 @@ from ._writes import transact, write
 __all__ = ["Cache", "Client", "Hold", "Item", "Lock", "Partition", "RateLimiter", "Registration", "Watch"]
 
 Library = Literal["kazoo", "curator", "curator-rw", "curator-latch"]
-
-URL_KEY_MAX = 256  # proxies limit the length of a URL
 
 # What a forked child has inherited. Finalizing it would disturb the parent, which shares its sockets.
 _inherited: list[object] = []
@@ -377,14 +376,20 @@ class Client:
         keep: float | None = None,
     ) -> Enqueued:
         """Like enqueue, but also report whether the job was added, which a duplicate is not."""
-        options = op._enqueue_options(priority, delay, key, keep)
-        if key is None or (isinstance(key, str) and len(key) <= URL_KEY_MAX):
-            url = queue_resource(queue)
-            request = Enqueue("POST", url, options, to_bytes(data), kind="write", queue=queue)
-            added = (await write(self._sessions.enqueuer, request)).body
-            return Enqueued(added["path"], "existed" not in added)
-        result = await self._apply(op._op("enqueue", to_bytes(data), queue=queue, **options))
-        return Enqueued(result.path, not result.existed)
+        data = to_bytes(data)
+        # Proxies log URLs, and some decode their escaped slashes.
+        if len(data) > SMALL_BYTES_MAX and key is None and "/" not in queue:
+            options = op.enqueue(queue, b"", priority=priority, delay=delay, keep=keep).body["enqueue"]
+            query = {name: options.get(name) for name in ("priority", "delay", "keep")}
+            added = (await write(self._transport, Request("POST", queue_resource(queue), query, data))).body
+        else:
+            one = op.enqueue(queue, data, priority=priority, delay=delay, key=key, keep=keep)
+            body = transaction_of(json.dumps(one.body).encode())
+            request = Request("POST", "/v1/transactions", body=body, kind="write")
+            shares = request.small and key is None and not delay  # those involve further nodes
+            response = await write(self._sessions.enqueuer if shares else self._transport, request)
+            added = response.body["results"][0]
+        return Enqueued(added["path"], not added.get("existed"))
 
     async def cancel(self, queue: str, item_id: str, *, if_data: Data | None = None) -> None:
         """Remove a waiting, delayed or failed job.

@@ -121,11 +121,6 @@ def enqueue(
     Priorities range from 0 (taken first) to 999; the default is 500. The queue remembers key for keep
     seconds once the job is due, by default 300. Meanwhile it does not add another job with that key.
     """
-    return _op("enqueue", to_bytes(data), queue=queue, **_enqueue_options(priority, delay, key, keep))
-
-
-def _enqueue_options(
-    priority: int | None, delay: float, key: str | None, keep: float | None
-) -> dict[str, Json]:
     kept = None if keep is None else f"{math.ceil(keep * 1000)}ms"
-    return {"priority": priority, "delay": delay_text(delay), "key": key, "keep": kept}
+    fields = {"queue": queue, "priority": priority, "delay": delay_text(delay), "key": key, "keep": kept}
+    return _op("enqueue", to_bytes(data), **fields)

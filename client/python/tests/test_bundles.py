@@ -3,8 +3,9 @@
 import asyncio
 import base64
 import os
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from typing import NamedTuple
 
 import pytest
 from conftest import Cluster, in_loop
@@ -23,6 +24,30 @@ async def warm(address: str) -> AsyncIterator[aio.Client]:
     async with aio.Client(address, relocate=False, timeout=60) as client:
         await client.exists("/")
         yield client
+
+
+class Proxy(NamedTuple):
+    address: str
+    messages: list[bytes]  # in both directions, as they arrived
+
+
+@asynccontextmanager
+async def rewriting(cluster: Cluster, rewrite: Callable[[bytes], bytes]) -> AsyncIterator[Proxy]:
+    async def forward(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
+        while data := await source.read(1 << 20):
+            messages.append(data)
+            sink.write(rewrite(data))
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        from_server, to_server = await asyncio.open_connection(*cluster.addresses[0].split(":"))
+        try:
+            await asyncio.gather(forward(reader, to_server), forward(from_server, writer))
+        finally:
+            to_server.transport.abort()
+
+    messages: list[bytes] = []
+    async with listening(serve) as address:
+        yield Proxy(address, messages)
 
 
 def recording(bundles: list[bytes]) -> Gate:
@@ -61,24 +86,13 @@ async def test_each_call_has_its_own_outcome(cluster: Cluster) -> None:
 
 @in_loop
 async def test_rejected_bundle_is_sent_call_by_call(cluster: Cluster) -> None:
-    rejected = 0
-
-    async def forward(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
-        nonlocal rejected
-        while data := await source.read(1 << 20):
-            rejected += data.count(b"/v1/bundles ")
-            sink.write(data.replace(b"/v1/bundles ", b"/v1/unknown "))
-
-    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        from_server, to_server = await asyncio.open_connection(*cluster.addresses[0].split(":"))
-        try:
-            await asyncio.gather(forward(reader, to_server), forward(from_server, writer))
-        finally:
-            to_server.transport.abort()
-
-    async with listening(serve) as address, warm(address) as client:
+    async with (
+        rewriting(cluster, lambda data: data.replace(b"/v1/bundles ", b"/v1/unknown ")) as proxy,
+        warm(proxy.address) as client,
+    ):
         for _ in range(3):
             await asyncio.gather(*(client.enqueue("unbundled", "job", delay=60) for _ in range(10)))
+        rejected = sum(data.startswith(b"POST /v1/bundles") for data in proxy.messages)
         assert (await client.queue_length("unbundled"), rejected, client.state) == (30, 1, "connected")
 
 
@@ -157,8 +171,12 @@ async def test_large_values_are_not_bundled_or_encoded(cluster: Cluster) -> None
 
 
 @in_loop
-async def test_long_key_stays_out_of_the_url(cluster: Cluster) -> None:
-    async with aio.Client(cluster.addresses) as client:
-        for key in "é" * 256, "é" * 100_000:
-            first = await client.try_enqueue("keys", "a", key=key)
-            assert (first.added, await client.try_enqueue("keys", "b", key=key)) == (True, (first.id, False))
+async def test_proxy_sees_no_key_or_slash_and_may_add_a_charset(cluster: Cluster) -> None:
+    async with (
+        rewriting(cluster, lambda data: data.replace(b".attached\r", b".attached; charset=utf-8\r")) as proxy,
+        warm(proxy.address) as client,
+    ):
+        for queue, key in ("proxied", "alice"), ("proxied/nested", None), ("proxied/", None):
+            id = await client.enqueue(queue, "x" * 10_000, key=key)
+            assert (await client.get(id)).text == "x" * 10_000
+    assert not [data for data in proxy.messages if data.startswith(b"POST /v1/queues")]

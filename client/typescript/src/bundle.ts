@@ -159,7 +159,7 @@ class Bundle extends Exchange {
   }
 
   protected override feed(chunk: Buffer): void {
-    if (this.headers["content-type"] !== mediaBundle) return super.feed(chunk);
+    if (this.mediaType !== mediaBundle) return super.feed(chunk);
     const lines = (this.#rest + chunk.toString("latin1")).split("\n");
     this.#rest = lines.pop()!;
     for (const line of lines) {

@@ -26,8 +26,6 @@ import type { Claim, Data, Instance, Json, Leader, Node, Outcome, Result, Stat, 
 import { Watch, changes, follow, pages, readableTree, tree } from "./watch.js";
 import { Worker } from "./worker.js";
 
-const urlKeyMax = 256; // proxies limit the length of a URL
-
 type Work<H, T> = (hold: H) => T | Promise<T>;
 
 /**
@@ -276,12 +274,7 @@ export class Client {
 
   /** Like {@link enqueue}, but also reports whether the job was added, which a duplicate is not. */
   async tryEnqueue(queue: string, data: Data, { signal, ...options }: CallOptions & op.EnqueueOptions = {}): Promise<{ id: string; added: boolean }> {
-    const { priority, delay, key, keep } = (op.enqueue(queue, "", options).body as Json).enqueue;
-    const fitsURL = key === undefined || (typeof key === "string" && key.length <= urlKeyMax && key.isWellFormed());
-    const query = { priority: priority ?? undefined, delay, key, keep };
-    const { path, existed } = fitsURL
-      ? await this.#sessions.enqueuer.write(queue, { method: "POST", path: queueResource(queue), query, body: toBytes(data), kind: "write", signal })
-      : await this.#apply(op.enqueue(queue, data, options), { signal });
+    const { path, existed } = await this.#sessions.enqueuer.add(queue, toBytes(data), options, signal);
     return { id: path, added: !existed };
   }
 

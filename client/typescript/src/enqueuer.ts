@@ -6,7 +6,9 @@
 import { setImmediate } from "node:timers/promises";
 import { smallBytesMax } from "./concurrency.js";
 import { CoxswainError, OutcomeUnknownError, UnavailableError } from "./errors.js";
+import { type EnqueueOptions, enqueue } from "./op.js";
 import { hasCode } from "./problem.js";
+import { queueResource } from "./queues.js";
 import { Scope, until } from "./signals.js";
 import type { Request, Transport } from "./transport.js";
 import type { Json } from "./values.js";
@@ -28,27 +30,37 @@ interface Group {
   committed?: Promise<void>;
 }
 
+function transactionOf(operations: string[]): Buffer {
+  return Buffer.from(`{"then":[${operations.join()}]}`);
+}
+
 export class Enqueuer {
   #active = 0;
   #open?: Group;
 
   constructor(private readonly transport: Transport) {}
 
-  /** Like Transport.write, for a request that adds a job to queue. It returns the body of the response. */
-  async write(queue: string, request: Request & { body: Buffer }): Promise<Json> {
-    const { priority, delay, key, keep } = request.query!;
-    // A key or a delay involves further nodes.
-    const shares = request.body.length <= smallBytesMax && (delay ?? key ?? keep) === undefined;
-    if (!shares) return (await this.transport.write(request)).body;
+  /** Adds a job, and returns the path and `existed` of its result. */
+  async add(queue: string, data: Buffer, options: EnqueueOptions, signal?: AbortSignal): Promise<Json> {
+    // Proxies log URLs, and some decode their escaped slashes.
+    const raw = data.length > smallBytesMax && options.key === undefined && !queue.includes("/");
+    const { body } = enqueue(queue, raw ? "" : data, options) as Json;
+    const { priority, delay, key, keep } = body.enqueue;
+    if (raw) {
+      const query = { priority: priority ?? undefined, delay, keep };
+      return (await this.transport.write({ method: "POST", path: queueResource(queue), query, body: data, signal })).body;
+    }
+    const operation = JSON.stringify(body);
+    const shares = operation.length <= smallBytesMax && key === undefined && !delay; // those involve further nodes
+    const created = performance.now();
     try {
-      if (++this.#active > 1) {
-        request.created = performance.now();
-        const added = await this.#join({ operation: JSON.stringify({ enqueue: { queue, base64: request.body.toString("base64"), priority } }), signal: request.signal });
-        if (added) return added;
-      }
-      return (await this.transport.write(request)).body;
+      this.#active += Number(shares);
+      const added = shares && this.#active > 1 && (await this.#join({ operation, signal }));
+      if (added) return added;
+      const request: Request = { method: "POST", path: "/v1/transactions", body: transactionOf([operation]), kind: "write", created, signal };
+      return (await this.transport.write(request)).body.results[0];
     } finally {
-      this.#active--;
+      this.#active -= Number(shares);
     }
   }
 
@@ -77,7 +89,7 @@ export class Enqueuer {
     await this.transport.inSlot(group.request, async () => {
       const jobs = group.jobs.filter(({ signal }) => !signal?.aborted);
       if (jobs.length < 2) return;
-      group.request.body = `{"then":[${jobs.map(({ operation }) => operation).join()}]}`;
+      group.request.body = transactionOf(jobs.map(({ operation }) => operation));
       const abandoned = new Scope(...jobs.map(({ signal }) => signal));
       const done = this.transport.number(group.request);
       try {

@@ -89,6 +89,10 @@ export class Exchange {
     this.#sent = sent;
   }
 
+  get mediaType(): string | undefined {
+    return this.headers["content-type"]?.split(";")[0];
+  }
+
   /** Completes it with a whole response. */
   respond(status: number, headers: IncomingHttpHeaders, body: Buffer): void {
     if (this.ended) return;

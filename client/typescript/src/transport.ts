@@ -623,7 +623,7 @@ function parseBody(exchange: Exchange, { parse = JSON.parse }: Request): { body:
   if (exchange.streaming || exchange.status === 204) return { body: undefined };
   const content = exchange.take();
   try {
-    return { body: exchange.headers["content-type"] === mediaAttached ? parseAttached(content) : parse(content.toString()) };
+    return { body: exchange.mediaType === mediaAttached ? parseAttached(content) : parse(content.toString()) };
   } catch {
     return { cause: "broken", message: `the response is not from coxswain's HTTP port: ${JSON.stringify(content.toString().slice(0, 80))}` };
   }

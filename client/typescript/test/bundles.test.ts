@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { type TestContext, test } from "node:test";
-import { BadRequestError, Client, ConflictError, NoNodeError } from "coxswain";
+import { Client, ConflictError, NoNodeError } from "coxswain";
 import { startCluster } from "./cluster.js";
 import { type Gate, relay } from "./relay.js";
 
@@ -112,11 +112,15 @@ test("large values are not bundled or encoded", async (t) => {
   assert.ok(traffic < 5.3 * Buffer.concat(values).length, `${traffic} bytes`);
 });
 
-test("a key that a URL cannot carry stays out of it", async () => {
-  await using client = new Client({ servers: server });
-  for (const key of ["é".repeat(256), "é".repeat(100_000)]) {
-    const first = await client.tryEnqueue("keys", "a", { key });
-    assert.deepEqual([first.added, await client.tryEnqueue("keys", "b", { key })], [true, { id: first.id, added: false }]);
+test("a proxy sees no key or slash, and may add a parameter to the content type", async (t) => {
+  const { client } = await warm(t, (data) => {
+    assert.ok(!data.includes("POST /v1/queues"));
+    const at = data.indexOf(".attached\r\n");
+    if (at >= 0) data.write("; ", at + ".attached".length); // makes the next header a parameter
+    return true;
+  });
+  for (const [queue, key] of [["proxied", "alice"], ["proxied/nested", undefined], ["proxied/", undefined]]) {
+    const id = await client.enqueue(queue!, "x".repeat(10_000), { key });
+    assert.equal((await client.get(id)).text, "x".repeat(10_000));
   }
-  for (const key of ["\ud800", null as never]) await assert.rejects(client.enqueue("keys", "c", { key }), BadRequestError);
 });

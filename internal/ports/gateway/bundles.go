@@ -32,7 +32,7 @@ const (
 var bundleRoutes = []route{{
 	method: "POST", path: "/v1/bundles", id: "sendBundle", answer: postBundle, params: []param{staleParam},
 	summary: "run independent requests concurrently; each line of the response is INDEX STATUS ZXID BODY, in any order",
-	body:    "up to 32 HTTP/1.1 requests that get or put a node or add an item, in under 4 KiB; status 421 means that one must be sent alone",
+	body:    "up to 32 HTTP/1.1 requests that get or put a node or apply a transaction, in under 4 KiB; status 421 means that one must be sent alone",
 	returns: []response{{http.StatusOK, mediaBundle, ""}},
 }}
 

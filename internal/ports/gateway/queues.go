@@ -35,7 +35,7 @@ var queueRoutes = []route{
 	{
 		method: "POST", path: queuePath, summary: "add an item", body: "the item's data",
 		params: []param{priorityParam, delayParam, keyParam, keepParam},
-		id:     "putItem", answer: postItem, bundles: true, guards: writeGuards,
+		id:     "putItem", answer: postItem, guards: writeGuards,
 		returns: []response{{http.StatusCreated, mediaJSON, pathJSON{}}, {http.StatusOK, mediaJSON, duplicateJSON{}}},
 	},
 	{

@@ -17,7 +17,7 @@ import (
 var transactionRoutes = []route{{
 	method: "POST", path: "/v1/transactions", summary: "apply several operations atomically",
 	body: `{"if": conditions, "then": operations, "else": operations}`,
-	id:   "transact", answer: postTransaction, guards: writeGuards, accepts: transactionJSON{},
+	id:   "transact", answer: postTransaction, bundles: true, guards: writeGuards, accepts: transactionJSON{},
 	returns: []response{{http.StatusOK, mediaJSON, transactionResultJSON{}}},
 }}
 
@@ -221,7 +221,9 @@ func (r *request) runTransaction(
 			}
 			starts[i] = append(starts[i], len(parts[i]))
 			parts[i] = append(parts[i], ops...)
-			if get := part[at].Get; get != nil {
+			if get := part[at].Get; get != nil && r.bundled {
+				return answer, sendAlone("the transaction reads values")
+			} else if get != nil {
 				read += r.shared.Peer().ValueBytes(r.absolute(get.Path))
 			}
 		}
