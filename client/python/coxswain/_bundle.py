@@ -17,7 +17,7 @@ LARGE_MAX = 1000  # remembered targets
 REJECTED_FOR = 30.0  # after a server or proxy has rejected a bundle
 MEDIA_BUNDLE = "application/vnd.coxswain.bundle"
 SEND_ALONE = 421
-INCOMPLETE = Failure("stale", "the response to a bundle was incomplete")
+INCOMPLETE = Failure("stale", "the response to a bundle was incomplete, or came from a proxy")
 
 
 class Carrier(Protocol):
@@ -156,12 +156,12 @@ class Bundle(Exchange):
     def _wake(self) -> None:
         """Settle the members that have no response, now that the bundle has ended."""
         self._bundler.loop.call_soon(self._bundler.link.finish, self)
-        # A server of an earlier release, or a proxy that allows only some routes, has run nothing.
         rejected = self.complete and 300 <= self.status < 500
         if rejected:
             self._bundler.rejected = time.monotonic()
         for member in self._pending.values():
-            if rejected:
+            # An older server has run nothing, but a proxy may have forwarded the bundle.
+            if rejected and self.media_type == "application/problem+json":
                 self._resend(member)
             elif self.complete and self.status >= 500:
                 member.respond(self.status, self.headers, self.content())

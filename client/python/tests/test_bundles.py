@@ -11,7 +11,7 @@ import pytest
 from conftest import Cluster, in_loop
 from relay import Gate, listening, relay
 
-from coxswain import BadRequest, Conflict, NoNode, _link, aio
+from coxswain import BadRequest, Conflict, NoNode, OutcomeUnknown, _link, aio
 
 
 @pytest.fixture(autouse=True)
@@ -94,6 +94,22 @@ async def test_rejected_bundle_is_sent_call_by_call(cluster: Cluster) -> None:
             await asyncio.gather(*(client.enqueue("unbundled", "job", delay=60) for _ in range(10)))
         rejected = sum(data.startswith(b"POST /v1/bundles") for data in proxy.messages)
         assert (await client.queue_length("unbundled"), rejected, client.state) == (30, 1, "connected")
+
+
+@in_loop
+async def test_bundle_that_a_proxy_rejects_may_have_been_applied(cluster: Cluster) -> None:
+    def rewrite(data: bytes) -> bytes:
+        nonlocal rejected
+        if rejected:
+            return data.replace(b"PUT /v1/nodes/", b"PUT /v1/roots?")  # fails without settling anything
+        rejected = b".bundle\r" in data
+        return data.replace(b" 200 OK", b" 408 No").replace(b".bundle\r", b".proxy\r") if rejected else data
+
+    rejected = False
+    async with rewriting(cluster, rewrite) as proxy, warm(proxy.address) as client:
+        calls = (client.put(f"/forwarded-{i}", "") for i in range(3))
+        _, *results = await asyncio.gather(*calls, return_exceptions=True)
+    assert [type(result) for result in results] == [OutcomeUnknown, OutcomeUnknown]
 
 
 @pytest.mark.parametrize("delay", [0, 60], ids=["transaction", "bundle"])

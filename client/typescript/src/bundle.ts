@@ -12,7 +12,7 @@ const largeMax = 1000; // remembered targets
 const rejectedFor = 30_000; // after a server or proxy has rejected a bundle
 const mediaBundle = "application/vnd.coxswain.bundle";
 const sendAlone = 421;
-const incomplete: Failure = { cause: "stale", message: "the response to a bundle was incomplete" };
+const incomplete: Failure = { cause: "stale", message: "the response to a bundle was incomplete, or came from a proxy" };
 
 /** What a Bundler needs of its link. */
 interface Carrier {
@@ -107,13 +107,13 @@ export class Bundler {
     }
     this.link.send(bundle);
     await bundle.response();
-    // A server of an earlier release, or a proxy that allows only some routes, has run nothing.
     const rejected = !bundle.failure && bundle.status >= 300 && bundle.status < 500;
     if (rejected) this.#rejected = performance.now();
     const problem = bundle.take();
     this.link.finish(bundle);
     for (const member of pending.filter((member) => member !== undefined)) {
-      if (rejected) resend(member);
+      // An older server has run nothing, but a proxy may have forwarded the bundle.
+      if (rejected && bundle.mediaType === "application/problem+json") resend(member);
       else if (!bundle.failure && bundle.status >= 500) member.respond(bundle.status, bundle.headers, problem);
       else member.fail(bundle.failure ?? incomplete);
     }
