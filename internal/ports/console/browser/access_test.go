@@ -154,8 +154,8 @@ func TestNodePageSaysWhoHasAccess(t *testing.T) {
 	}
 }
 
+// The test is not parallel, because another one logs the shared browser in as an administrator.
 func TestACLChangeAsksBeforeLockingOut(t *testing.T) {
-	t.Parallel()
 	c := connect(t, "other")
 	create(t, c, "/lockout", "")
 	t.Cleanup(func() { must(t, c.Delete(context.WithoutCancel(t.Context()), "/lockout")) })

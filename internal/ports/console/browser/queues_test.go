@@ -218,6 +218,6 @@ func TestRemoveKeepsChangedPayload(t *testing.T) {
 	p.shows("Remove this item?")
 	must(t, errorOf(c.Set(t.Context(), id, []byte("new"))))
 	p.clickOn("dialog .danger")
-	p.shows("does not match")
+	p.shows("its data has changed")
 	wantData(t, c, id, "new")
 }

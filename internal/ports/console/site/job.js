@@ -19,8 +19,6 @@ export const resource = (queue, ...names) => ["queues", queue, ...names].map(enc
 /** @type {(queue: string, id: string) => string} */
 export const jobAddress = (queue, id) => address("queues", queue, "?" + new URLSearchParams({job: id}));
 
-export const jobLeft = rewording("This job has already left the queue.", "NoNode");
-
 /** @type {(job: {errors?: Failure[]}) => unknown} */
 export const errorList = ({errors}) => errors?.toReversed().map(({attempt, time_ms, error}) =>
 	h("div", {class: "attempt"}, h("div", {class: "muted"}, `Attempt ${attempt}, `, since(time_ms, " ago")), h("div", {class: "path"}, userLines(error))));
@@ -70,5 +68,6 @@ function valueSection(title, value) {
 const abort = (queue, {id}) => ask({
 	title: "Abort this job?", action: "Abort job", dismiss: "Keep job", danger: true,
 	body: [h("p", {class: "path"}, user(id)), h("p", null, "It is removed from the queue and cannot be restored. If it is running, its handler is told to stop.")],
-	act: () => call("POST", resource(queue, "abort"), {body: JSON.stringify({id})}).catch(jobLeft),
+	act: () => call("POST", resource(queue, "abort"), {body: JSON.stringify({id})})
+		.catch(rewording("This job has already left the queue.", "NoNode")),
 });

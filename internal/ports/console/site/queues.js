@@ -2,7 +2,7 @@
 // The gateway interprets a queue's nodes, so nothing here depends on their layout.
 import {call, get, ignoring, resolveShortName, rewording} from "./api.js";
 import {action, ask, failure, h, none, patch, remark, table} from "./dom.js";
-import {errorList, jobAddress, jobLeft, jobPage, resource} from "./job.js";
+import {errorList, jobAddress, jobPage, resource} from "./job.js";
 import {follow} from "./live.js";
 import {sessionLink} from "./sessions.js";
 import {address, bytes, count, moment, plain, plainLines, since, until, user} from "./text.js";
@@ -185,7 +185,8 @@ function actions(queue, item) {
 	const remove = () => ask({
 		title: "Remove this item?", action: "Remove item", dismiss: "Keep item", danger: true,
 		body: body("It is removed from the queue and cannot be restored."),
-		act: () => call("POST", resource(queue, "cancel"), guard).catch(jobLeft),
+		act: () => call("POST", resource(queue, "cancel"), guard)
+			.catch(rewording("This job has already left the queue, or its data has changed.", "NoNode")),
 	});
 	/** @type {Record<string, [string, () => unknown]>} */
 	const buttons = {requeue: ["Retry", retry], due: ["Make due", makeDue], cancel: ["Remove", remove]};
