@@ -27,6 +27,7 @@ func TestJobPageFollowsJobToItsResult(t *testing.T) {
 	job, err = queue.Take(ctx)
 	must(t, err)
 	must(t, job.Progress(ctx, []byte(`{"rows":12345678901234567890}`)))
+	p.until(`document.querySelector("tbody")?.innerText.includes("claimed")`) // that replaces the row
 	p.click(id)
 	p.shows("claimed", `"rows": 12345678901234567890`, "<i>disk full</i>")
 	p.fits("running job")
