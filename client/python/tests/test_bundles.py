@@ -98,6 +98,8 @@ async def test_rejected_bundle_is_sent_call_by_call(cluster: Cluster) -> None:
 
 @in_loop
 async def test_bundle_that_a_proxy_rejects_may_have_been_applied(cluster: Cluster) -> None:
+    rejected = False
+
     def rewrite(data: bytes) -> bytes:
         nonlocal rejected
         if rejected:
@@ -105,7 +107,6 @@ async def test_bundle_that_a_proxy_rejects_may_have_been_applied(cluster: Cluste
         rejected = b".bundle\r" in data
         return data.replace(b" 200 OK", b" 408 No").replace(b".bundle\r", b".proxy\r") if rejected else data
 
-    rejected = False
     async with rewriting(cluster, rewrite) as proxy, warm(proxy.address) as client:
         calls = (client.put(f"/forwarded-{i}", "") for i in range(3))
         _, *results = await asyncio.gather(*calls, return_exceptions=True)
