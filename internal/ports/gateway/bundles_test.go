@@ -148,7 +148,7 @@ func TestBundledRequestDelaysNoOtherAndIsAbandoned(t *testing.T) {
 		cluster.Partition([]int{follower}, []int{leader, third})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		body := bundleOf(step{request: "PUT /v1/nodes/key", body: "old"}, step{request: "GET /v1/nodes/key?level=session"})
+		body := bundleOf(step{request: "PUT /v1/nodes/key", body: "old"}, step{request: "PUT /v1/nodes/key?version=invalid"})
 		r, err := http.NewRequestWithContext(ctx, "POST", alone.url+"/v1/bundles", strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
@@ -159,8 +159,8 @@ func TestBundledRequestDelaysNoOtherAndIsAbandoned(t *testing.T) {
 		}
 		defer response.Body.Close()
 		lines := bufio.NewScanner(response.Body)
-		if !lines.Scan() || !strings.HasPrefix(lines.Text(), "1 200 ") || lines.Scan() {
-			t.Fatalf("want only the read's response: %q, %v", lines.Text(), lines.Err())
+		if !lines.Scan() || !strings.HasPrefix(lines.Text(), "1 400 ") || lines.Scan() {
+			t.Fatalf("want only the rejection: %q, %v", lines.Text(), lines.Err())
 		}
 		other.expect(t, 200, "PUT /v1/nodes/key", "new")
 		cluster.Heal()
