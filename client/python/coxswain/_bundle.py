@@ -160,7 +160,7 @@ class Bundle(Exchange):
         if rejected:
             self._bundler.rejected = time.monotonic()
         for member in self._pending.values():
-            # An older server has run nothing, but a proxy may have forwarded the bundle.
+            # A server that rejects a bundle has run nothing, but a proxy may have forwarded it.
             if rejected and self.media_type == "application/problem+json":
                 self._resend(member)
             elif self.complete and self.status >= 500:

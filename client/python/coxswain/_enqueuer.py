@@ -53,11 +53,11 @@ class Enqueuer:
         if group is None or len(group.jobs) == JOBS_MAX or group.size + len(job) > BYTES_MAX:
             group = self._open = _Group()
             self._transport.spawn(self._run(group)).add_done_callback(lambda _: self._release(group))
-        result = asyncio.get_running_loop().create_future()
+        result: asyncio.Future[Response | None] = asyncio.get_running_loop().create_future()
         group.jobs[result] = job
         group.size += len(job) + 1
         try:
-            response: Response | None = await result
+            return await result
         except asyncio.CancelledError:
             request.uncertain = group.request.body is not None
             if group.sending and not group.sending.expired() and result in group.jobs:
@@ -66,7 +66,6 @@ class Enqueuer:
         except OutcomeUnknown:
             request.uncertain = True
             raise
-        return response
 
     async def _run(self, group: _Group) -> None:
         if self._open is group:

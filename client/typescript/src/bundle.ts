@@ -112,7 +112,7 @@ export class Bundler {
     const problem = bundle.take();
     this.link.finish(bundle);
     for (const member of pending.filter((member) => member !== undefined)) {
-      // An older server has run nothing, but a proxy may have forwarded the bundle.
+      // A server that rejects a bundle has run nothing, but a proxy may have forwarded it.
       if (rejected && bundle.mediaType === "application/problem+json") resend(member);
       else if (!bundle.failure && bundle.status >= 500) member.respond(bundle.status, bundle.headers, problem);
       else member.fail(bundle.failure ?? incomplete);

@@ -45,7 +45,7 @@ export interface ServiceFilter extends CallOptions {
   tag?: string;
 }
 
-/** Options for reading or watching a configuration. */
+/** Options for setting or rolling back a configuration. */
 export interface ConfigOptions extends CallOptions {
   /** Require that this is the current version's zxid. */
   ifZxid?: bigint;
