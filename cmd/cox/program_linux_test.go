@@ -59,7 +59,7 @@ func TestProgramAtATerminal(t *testing.T) {
 	cluster := servertest.Start(t, 1)
 	cmd := exec.Command("sh", "-ic", `set +m
 		cox lock a -- sh -c 'trap "hit=1; echo interrupted" INT; read x; echo got $x
-			while test -z "$hit"; do sleep 0.01; done; read z; echo then $z; exit 4'
+			while test -z "$hit"; do sleep 0.01; done; echo reading; read z; echo then $z; exit 4'
 		echo status $?
 		read x; echo shell got $x`)
 	cmd.Env = append(os.Environ(), "TERM=xterm", "COXSWAIN_SERVERS="+strings.Join(cluster.Addrs(), ","))
@@ -69,6 +69,8 @@ func TestProgramAtATerminal(t *testing.T) {
 	u.expects("got one\r\n")
 	u.types("\x03")
 	u.expects("interrupted\r\n")
+	// If Ctrl-Z stops dash's child between vfork and exec, dash hangs, with or without cox.
+	u.expects("reading\r\n")
 	u.types("\x1a")
 	u.types("two\r")
 	u.expects("then two\r\n")
