@@ -111,7 +111,13 @@ func TestRateLimiterIsFairBeyondHorizon(t *testing.T) {
 	testkit.SkipSlow(t)
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		const processes, rounds, limit = 40, 5, 0.5
-		counts := d.compete(processes, waitingForTokens(limit, 1, 1), sleeping(processes*rounds/limit*time.Second))
+		counts := d.compete(processes, func(c *client.Client) workStep {
+			// Empty the bucket, because whoever took its stored token would start a round ahead.
+			l := recipes.NewRateLimiter(c, "/r", limit, 1)
+			_, err := l.Allow(t.Context(), 1)
+			must(t, err)
+			return func(ctx context.Context) error { return l.Wait(ctx, 1) }
+		}, sleeping(processes*rounds/limit*time.Second))
 		if sumOf(counts) < processes*rounds-1 || slices.Min(counts) < rounds-1 || slices.Max(counts) > rounds+1 {
 			t.Errorf("the processes took %v tokens, want %d each", counts, rounds)
 		}
