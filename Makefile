@@ -29,9 +29,9 @@ PYTEST = pytest==9.2.0
 # TypeDoc needs the JavaScript compiler API of TypeScript 6, which TypeScript 7 replaced.
 SITE_TOOLS = minisearch@7.3.1 stemmer@2.0.1 typedoc@0.28.20 typedoc-plugin-markdown@4.14.2 typescript@6.0.3
 GEVENT = gevent==26.9.0
-FASTAPI = fastapi==0.172.0 uvicorn==0.59.1
+FASTAPI = fastapi==0.173.0 uvicorn==1.0.0
 # typescript-eslint also needs that API. Type checks use the tsc of client/typescript.
-JS_TOOLS = eslint@10.17.0 @eslint/js@10.0.1 typescript-eslint@8.80.0 typescript@6.0.3
+JS_TOOLS = eslint@10.18.0 @eslint/js@10.0.1 typescript-eslint@8.80.0 typescript@6.0.3
 
 # The compiler is about 15% faster with fewer garbage collections. -toolexec keeps the setting from
 # the tests and, unlike -exec, leaves the test cache on.
@@ -116,7 +116,7 @@ bin/python/bin/pytest: client/python/pyproject.toml Makefile
 	python3 -m venv bin/python && bin/python/bin/pip install --quiet $(RUFF) $(MYPY) $(PYTEST) $(GEVENT) $(FASTAPI) $(PYTHON_DEPENDENCIES) && touch $@
 client/typescript/node_modules: client/typescript/package.json
 	cd $(@D) && npm install --silent --ignore-scripts --no-audit --no-package-lock && touch node_modules
-bin/_js/installed:
+bin/_js/installed: Makefile
 	npm install --silent --ignore-scripts --no-audit --prefix $(@D) $(JS_TOOLS) && touch $@
 
 # Lints and type-checks workflows and shell, Java, Python, JavaScript and TypeScript sources.

@@ -5,8 +5,8 @@ go 1.27.0
 replace github.com/coxswain-io/coxswain => ../../../..
 
 require (
-	github.com/chromedp/cdproto v0.162.8
-	github.com/chromedp/chromedp v0.25.0
+	github.com/chromedp/cdproto v0.162.11
+	github.com/chromedp/chromedp v0.25.3
 	github.com/coxswain-io/coxswain v0.0.0
 	github.com/go-zookeeper/zk v1.0.4
 )
