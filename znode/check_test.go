@@ -64,8 +64,8 @@ func compareTrees(t *testing.T, a, b *Tree) {
 			t.Fatalf("contenders: %v, want %v", got, want)
 		}
 	}
-	if !slices.Equal(a.errorRecords.paths.Items(), b.errorRecords.paths.Items()) || a.errorRecords.bytes != b.errorRecords.bytes ||
-		!slices.Equal(a.results.paths.Items(), b.results.paths.Items()) || a.results.bytes != b.results.bytes ||
+	if !slices.Equal(a.errorRecords.set.Items(), b.errorRecords.set.Items()) || a.errorRecords.bytes != b.errorRecords.bytes ||
+		!slices.Equal(a.results.set.Items(), b.results.set.Items()) || a.results.bytes != b.results.bytes ||
 		!slices.Equal(a.keyMarkers.set.Items(), b.keyMarkers.set.Items()) || a.withOrigin != b.withOrigin {
 		t.Fatal("the error records, key markers or origin counts differ")
 	}

@@ -2,6 +2,7 @@ package znode
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -15,16 +16,38 @@ import (
 // thus the cost of a write that is rejected anyway. The value is part of feature level 16.
 const recordEvictionsMax = 4096
 
+// resultQueuesMax is how many queues an eviction compares to find the oldest result, which bounds its
+// cost. The value is part of feature level 17.
+const resultQueuesMax = 32
+
 // spareRecords indexes the nodes that hold the errors, or the results, of queue items. They may use
 // only space that nothing else needs.
 type spareRecords struct {
 	parent string // the name of the records' parents
-	paths  sorted.Set[string]
+	set    sorted.Set[spareRecord]
 	bytes  int64 // their footprint
 }
 
+// A spareRecord is an entry of [spareRecords]. The oldest record of a group is evicted first. A
+// queue's results form one group, whereas each error is its own, so that errors go in path order.
+type spareRecord struct {
+	group string // a prefix of path
+	mzxid Zxid
+	path  string
+}
+
 func newSpareRecords(parent string) spareRecords {
-	return spareRecords{parent: parent, paths: sorted.New(cmp.Less[string])}
+	return spareRecords{parent: parent, set: sorted.New(func(a, b spareRecord) bool {
+		return cmp.Or(strings.Compare(a.group, b.group), cmp.Compare(a.mzxid, b.mzxid), strings.Compare(a.path, b.path)) < 0
+	})}
+}
+
+func (r *spareRecords) entry(n *Node) spareRecord {
+	group := n.at.path
+	if r.parent == layout.ResultsName {
+		group = strings.TrimSuffix(group, n.Name())
+	}
+	return spareRecord{group, n.mzxid, n.at.path}
 }
 
 // isLeafIn reports whether n is a childless TTL node whose parent has the given name. n may be nil.
@@ -40,11 +63,11 @@ func (n *Node) isRecordIn(parent string) bool {
 // move updates the index when node version old is replaced by next. Either may be nil.
 func (r *spareRecords) move(old, next *Node) {
 	if old.isRecordIn(r.parent) {
-		r.paths.Delete(old.at.path)
+		r.set.Delete(r.entry(old))
 		r.bytes -= NodeFootprint(old.at.path, old.data.len())
 	}
 	if next.isRecordIn(r.parent) {
-		r.paths.Set(next.at.path)
+		r.set.Set(r.entry(next))
 		r.bytes += NodeFootprint(next.at.path, next.data.len())
 	}
 }
@@ -67,15 +90,15 @@ func (t *Tree) evictableBytes(txn *Txn) int64 {
 // error. A mirror's transactions do not use it, because the source evicts for them.
 func (t *Tree) evictAndCheck(txn *Txn, ops []Op, changes []Change, check func() *Error) ([]Change, *Error) {
 	changes, err := t.makeSpace(txn, changes, check)
-	hasResults := t.results.paths.Len() > 0 && txn.Rules.Has(feature.JobResults)
-	hasErrors := t.errorRecords.paths.Len() > 0 && txn.Rules.Has(feature.SpareErrors)
+	hasResults := t.results.set.Len() > 0 && txn.Rules.Has(feature.JobResults)
+	hasErrors := t.errorRecords.set.Len() > 0 && txn.Rules.Has(feature.SpareErrors)
 	if !hasResults && !hasErrors {
 		return changes, err
 	}
 	hasErrors = hasErrors && !slices.ContainsFunc(ops, createsResult)
 	evictBelow := func(records *spareRecords, root string, n int, isFull func() bool) (evicted int) {
 		for ; evicted < n && isFull(); evicted++ {
-			record := t.firstRecord(txn, records, root)
+			record := t.nextEvicted(txn, records, root)
 			if record == nil {
 				break
 			}
@@ -112,19 +135,31 @@ func (t *Tree) evictAndCheck(txn *Txn, ops []Op, changes []Change, check func() 
 	return changes, err
 }
 
-// firstRecord returns the first of the records below root that txn has not written, or nil.
-func (t *Tree) firstRecord(txn *Txn, records *spareRecords, root string) (first *Node) {
+// nextEvicted returns the record below root to evict next, or nil. It spares those that txn has written.
+func (t *Tree) nextEvicted(txn *Txn, records *spareRecords, root string) *Node {
+	groups := 1
+	if records.parent == layout.ResultsName {
+		groups = resultQueuesMax
+	}
 	prefix := nodepath.Join(root, "")
-	sorted.Ascend(records.paths, prefix, func(path string) bool {
-		if !strings.HasPrefix(path, prefix) {
-			return false
+	var oldest spareRecord
+	for from := (spareRecord{group: prefix}); groups > 0; groups-- {
+		var first spareRecord
+		sorted.Ascend(records.set, from, func(r spareRecord) bool {
+			if r.mzxid != txn.Zxid {
+				first = r
+			}
+			return first.path == ""
+		})
+		if !strings.HasPrefix(first.group, prefix) {
+			break
 		}
-		if n := t.Get(path); n.mzxid != txn.Zxid {
-			first = n
+		if oldest.path == "" || first.mzxid < oldest.mzxid {
+			oldest = first
 		}
-		return first == nil
-	})
-	return first
+		from = spareRecord{group: first.group, mzxid: math.MaxUint64}
+	}
+	return t.Get(oldest.path)
 }
 
 func (g gauge) isBeyondLimit() bool { return g.hard > 0 && g.used > g.hard }

@@ -24,7 +24,7 @@ func TestErrorRecordsGiveWayInAFullCluster(t *testing.T) {
 			t.Errorf("level %d: a write that cannot fit was applied", level)
 		}
 		_, _, err := tree.Apply(txn, []Op{{Kind: OpCreate, Path: "/small", Data: make([]byte, 500)}}, nil, nil)
-		if left := tree.errorRecords.paths.Len(); left != wantLeft || (err == nil) != (level == 16) {
+		if left := tree.errorRecords.set.Len(); left != wantLeft || (err == nil) != (level == 16) {
 			t.Errorf("level %d: %d records are left, want %d: %v", level, left, wantLeft, err)
 		}
 		checkTree(t, tree)
@@ -85,8 +85,30 @@ func TestResultsGiveWayBeforeErrorsInAFullCluster(t *testing.T) {
 		if _, _, err := tree.Apply(Txn{Zxid: 2, Rules: c.level.Rules(), Full: true}, []Op{c.op}, nil, nil); err != nil {
 			code = err.Code
 		}
-		if errors, results := tree.errorRecords.paths.Len(), tree.results.paths.Len(); code != c.code || errors != c.errors || results != c.results {
+		if errors, results := tree.errorRecords.set.Len(), tree.results.set.Len(); code != c.code || errors != c.errors || results != c.results {
 			t.Errorf("level %d, %d bytes for %s: %v, with %d errors and %d results left", c.level, len(c.op.Data), c.op.Path, code, errors, results)
+		}
+		checkTree(t, tree)
+	}
+}
+
+func TestOldestResultIsEvictedFirst(t *testing.T) {
+	tree, txn := NewTree(), Txn{Rules: feature.Level(17).Rules()}
+	byAge := []string{
+		"/z/.results/500-0000000002", "/a/.results/900-0000000001", "/z/.results/500-0000000001",
+		"/a/b/.results/500-0000000001", "/a/.results/000-0000000002",
+	}
+	for _, path := range byAge {
+		txn.Zxid++
+		mustApply(t, tree, txn, Op{Kind: OpCreate, Path: path, Data: make([]byte, 1000), Mode: ModePersistentTTL, TTLMS: 1000, Flags: CreateContainers})
+	}
+	tree = reload(t, tree)
+	txn.Full = true
+	for i, path := range byAge {
+		txn.Zxid++
+		mustApply(t, tree, txn, Op{Kind: OpCreate, Path: fmt.Sprint("/data", i), Data: make([]byte, 500)})
+		if left := tree.results.set.Len(); tree.Get(path) != nil || left != len(byAge)-i-1 {
+			t.Fatalf("write %d left %d results, and should have evicted only %s", i, left, path)
 		}
 		checkTree(t, tree)
 	}

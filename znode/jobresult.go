@@ -53,7 +53,7 @@ func (t *Tree) createResult(txn Txn, op *Op, changes []Change) (result Result, _
 // dropProgress deletes an item's progress, if txn has just deleted the item or its claim at path. A
 // result is written with that deletion, so an older record belongs to an attempt that has ended.
 func (t *Tree) dropProgress(txn *Txn, path string, changes []Change) []Change {
-	if t.results.paths.Len() == 0 || !txn.Rules.Has(feature.JobResults) {
+	if t.results.set.Len() == 0 || !txn.Rules.Has(feature.JobResults) {
 		return changes
 	}
 	item := strings.TrimSuffix(path, "/"+layout.ClaimName)
