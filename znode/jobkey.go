@@ -93,7 +93,11 @@ func (t *Tree) createKeyed(txn Txn, op *Op, changes []Change) (Result, []Change,
 //
 // A handler can therefore add its own successor. The leader deletes markers too late for that.
 func (t *Tree) keyHasEnded(txn *Txn, marker *Node) bool {
-	elapsed := func(since int64) bool { return later(since, marker.rare().ttlMS) <= txn.TimeMS }
+	// The clock counts whole milliseconds, and so cannot measure the shortest TTL.
+	elapsed := func(since int64) bool {
+		ttlMS := marker.rare().ttlMS
+		return ttlMS == 1 || later(since, ttlMS) <= txn.TimeMS
+	}
 	if !txn.Rules.Has(feature.WaitingKeys) || !marker.isKeyMarker() || !elapsed(marker.Stat().MtimeMS) ||
 		!marker.ExpiredIfChildless(txn.ClockMS-int64(txn.SlackMS)+keyAheadMS) {
 		return false

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/schema/feature"
+	"github.com/coxswain-io/coxswain/internal/schema/layout"
 )
 
 func TestNewItemReplacesAKeyOnlyIfBothClocksAgree(t *testing.T) {
@@ -34,5 +35,23 @@ func TestNewItemReplacesAKeyOnlyIfBothClocksAgree(t *testing.T) {
 		if added := tree.Get(second.Path) != nil; added != c.replaced {
 			t.Errorf("%s: added is %t", name, added)
 		}
+	}
+}
+
+func TestShortestKeyAdmitsASuccessorWithinTheMillisecond(t *testing.T) {
+	tree, txn := NewTree(), Txn{Rules: feature.Level(17).Rules()}
+	put := func(path string) bool {
+		txn.Zxid++
+		mustApply(t, tree, txn, Op{Kind: OpCreate, Path: path, Flags: CreateContainers | CreateKeyed, Key: &JobKey{KeepMS: 1}})
+		return tree.Get(path) != nil
+	}
+	const first, second = "/q/items/500-0000000007", "/q/items/500-0000000008"
+	if !put(first) || put(second) {
+		t.Fatal("want only the first job while it waits")
+	}
+	txn.Zxid++
+	mustApply(t, tree, txn, Op{Kind: OpCreate, Path: first + "/" + layout.ClaimName})
+	if !put(second) {
+		t.Error("the successor of a claimed job was dropped")
 	}
 }
