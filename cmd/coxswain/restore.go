@@ -94,7 +94,11 @@ func restore(c *cli.Context, stderr *logQueue) error {
 	}
 	defer dir.giveToOwner()
 	old := new(replacedData)
-	if c.Bool("replace") && dir.hasData {
+	if dir.hasData {
+		// Reject the directory before any question, whose suggestions would ignore its data.
+		if !c.Bool("replace") {
+			return fmt.Errorf("data directory %s already contains data; add --replace to move it aside, or choose a new or empty one", config.DataDir)
+		}
 		// Load the old data before the backup, so that only one of them is in memory at a time.
 		if old, err = checkReplaced(c, o, config); err != nil {
 			return err
@@ -134,7 +138,7 @@ func restore(c *cli.Context, stderr *logQueue) error {
 		return err
 	}
 	st.SkipCounters("/", gap)
-	if c.Bool("replace") && dir.hasData {
+	if dir.hasData {
 		if err := dir.moveDataAside(); err != nil {
 			return err
 		}

@@ -50,7 +50,7 @@ func TestRestoreReplacesStoppedServersData(t *testing.T) {
 	expect(2, "--sequence-gap takes a number", "restore", backups, "--replace", "--sequence-gap", "1000000001")
 	expect(1, "no scheduled backup", "restore", t.TempDir(), "--replace")
 	expect(1, "not a coxswain backup", "restore", older, "--replace")
-	expect(1, "already contains data for server 1", "restore", backups)
+	expect(1, "already contains data; add --replace", "restore", backups)
 	expect(0, "for server 2", "restore", backups, "--replace", "--id", "2")
 	kept, _ := filepath.Glob(s.dir + "/until-*")
 	if len(kept) != 1 {

@@ -114,6 +114,9 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 		s.must(restored.Close())
 	}
 
+	// The directory's data shows the revocations, so the command must not suggest --revive all.
+	expectProgram(t, 1, "already contains data; add --replace", "restore", early, "--data-dir", s.dir)
+
 	// A restore that is repeated before the first start compares with the same data.
 	for _, stays := range []bool{false, true} {
 		dir := filepath.Join(t.TempDir(), "data")
