@@ -43,8 +43,9 @@ func (s *State) FindSequential(root string) (parent string) {
 		switch path := n.Path(); {
 		case s.looksSequential(n) && !isRecipeNode(n) && s.hasOwnNumbers(path):
 			parent = nodepath.Parent(path)
-		// The mark misses ephemeral, imported and mirrored nodes, and those of earlier levels.
-		case n.Kind() == znode.Persistent && n.Created() > 0 && n.Stat().NumChildren == 0 && !isServiceParent(path) && s.hasOwnNumbers(path):
+		// The mark misses ephemeral, imported and mirrored nodes, and those of earlier levels. A promotion or
+		// a restore adds a round gap even to the counter of a node that has never had a child.
+		case n.Kind() == znode.Persistent && n.Created()%itemIDGap > 0 && n.Stat().NumChildren == 0 && !isServiceParent(path) && s.hasOwnNumbers(path):
 			parent = path
 		}
 		return parent == ""

@@ -148,3 +148,18 @@ func TestSkipCounters(t *testing.T) {
 		}
 	}
 }
+
+func TestFindSequentialIgnoresSkippedCounters(t *testing.T) {
+	r := newReplica(t)
+	id := r.open(5000)
+	r.write(id, wire.Create, 1, create("/leaf", 0))
+	r.s.SkipCounters("/", itemIDGap)
+	if got := r.s.FindSequential("/"); got != "" {
+		t.Errorf("found %s, which has never had a child", got)
+	}
+	r.write(id, wire.Create, 2, create("/leaf/child", 0))
+	r.write(id, wire.Delete, 3, znode.Op{Kind: znode.OpDelete, Path: "/leaf/child"})
+	if got := r.s.FindSequential("/"); got != "/leaf" {
+		t.Errorf("found %q, want /leaf", got)
+	}
+}
