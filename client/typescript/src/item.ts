@@ -66,8 +66,17 @@ export class Item extends Hold implements Payload {
     return outcomeOf(response).results;
   }
 
-  /** Stores up to 64 KiB for `Client.job` until this attempt ends. A lack of space only causes a warning. */
-  async progress(data: Data): Promise<void> {
+  /**
+   * Stores up to 64 KiB for `Client.job` until this attempt ends. A lack of space only causes a warning.
+   * You need not await it: an ignored failure does not end the process.
+   */
+  progress(data: Data): Promise<void> {
+    const stored = this.#storeProgress(data);
+    stored.catch(() => undefined);
+    return stored;
+  }
+
+  async #storeProgress(data: Data): Promise<void> {
     const { sessions, target } = this.#contender;
     const request = { method: "POST", path: target.path + "/progress", body: toBytes(data), ...guarded(this.#grant) };
     this.checkGrant();

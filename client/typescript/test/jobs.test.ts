@@ -185,6 +185,16 @@ test("a job reports its progress and result", async () => {
   assert.deepEqual(await client.job("exports", id), { ...status, state: "finished", result: { data: Buffer.alloc(0), text: "" } });
 });
 
+test("late progress fails only a caller that awaits it", async () => {
+  await using client = connect();
+  await client.enqueue("late", "");
+  await client.take("late", async (job) => {
+    await job.finish("");
+    void job.progress("ignored");
+    await assert.rejects(job.progress("awaited"), HoldLostError);
+  });
+});
+
 test("a job without a record is unknown", async () => {
   await using client = connect();
   const id = await client.enqueue("plain", "");
