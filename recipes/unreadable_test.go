@@ -143,3 +143,57 @@ func TestWatchersFailWhenANodeIsHidden(t *testing.T) {
 		testkit.Eventually(t, "the group watch recovers", func() bool { return members.Err() == nil })
 	})
 }
+
+func TestWatchersCatchUpWhenAPermissionReturns(t *testing.T) {
+	for _, by := range []string{"role", "ACL"} {
+		t.Run(by, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				cluster, root := startWithRoot(t)
+				ctx, users := within(t), admin.UsersOf(root)
+				must(t, admin.NamespacesOf(root).Create(ctx, admin.NamespaceSpec{Name: "team"}))
+				must(t, users.Put(ctx, "bob", "team"))
+				token, err := users.NewToken(ctx, "bob", "t", time.Hour)
+				must(t, err)
+				c, dir := cluster.Client(t), "/app"
+				permit := func(allowed bool) {
+					acl := map[bool]access.List{true: access.Open(), false: access.Creator()}[allowed]
+					must(t, errorOf(root.SetACL(ctx, dir, acl)))
+					must(t, errorOf(root.SetACL(ctx, dir+"/value", acl)))
+				}
+				if by == "role" {
+					c, dir = cluster.Client(t, func(c *client.Config) { c.Token = token }), access.NamespacePath("team")+dir
+					permit = func(allowed bool) { must(t, users.Put(ctx, "bob", map[bool][]string{true: {"team"}}[allowed]...)) }
+				}
+				must(t, errorOf(root.Multi(ctx, client.CreateOp(dir+"/value", nil, client.Parents()))))
+				cache, err := recipes.NewCache(ctx, c, dir)
+				must(t, err)
+				defer cache.Close()
+				var value *client.Watch
+				must(t, errorOf(c.Get(ctx, dir+"/value", client.WithWatch(&value))))
+				holder, err := recipes.NewLock(root, dir+"-lock").Acquire(ctx)
+				must(t, err)
+				waiter := background(func() error { return errorOf(recipes.NewLock(c, dir+"-lock").Acquire(ctx)) })
+				time.Sleep(time.Second) // virtual
+
+				permit(false)
+				must(t, holder.Release(ctx))
+				must(t, errorOf(root.Set(ctx, dir+"/value", []byte("new"))))
+				time.Sleep(time.Second)
+				select {
+				case <-value.C():
+					t.Fatal("a hidden change has fired a watch")
+				default:
+				}
+				permit(true)
+
+				must(t, <-waiter)
+				testkit.Eventually(t, "the watch", func() bool { return len(value.C()) > 0 })
+				testkit.Eventually(t, "the cache", func() bool {
+					view, _ := cache.View()
+					node, _ := view.Get(dir + "/value")
+					return string(node.Data) == "new"
+				})
+			})
+		})
+	}
+}

@@ -67,32 +67,13 @@ func (c *conn) filterEvent(n *watch.Notification) bool {
 		}
 		deliverable := visible.Redact(caller, tree, n)
 		if !deliverable {
-			if n.Event.Watch == 0 {
-				c.withheld = append(c.withheld, n.Event)
-			}
+			c.hide(n)
 			return false
 		}
 	}
+	c.forgetHidden(&n.Event)
 	if n.Event.Type == wire.EventGap {
 		c.counters.Inc(metric.WatchGaps)
 	}
 	return true
-}
-
-// rearmWithheld restores the one-shot watches whose events were withheld, because the client is
-// still waiting for them. The caller holds the state lock and c.mu.
-func (c *conn) rearmWithheld() {
-	for _, e := range c.withheld {
-		var err error
-		switch e.Type {
-		case wire.EventDataChanged:
-			err = connWatches{c}.Add(wire.WatchData, e.Path)
-		case wire.EventChildrenChanged:
-			err = connWatches{c}.Add(wire.WatchChild, e.Path)
-		}
-		if err != nil {
-			c.abortLocked(wire.CodeBusy, err.Error())
-		}
-	}
-	c.withheld = nil
 }

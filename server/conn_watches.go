@@ -101,11 +101,13 @@ func (w connWatches) Has(kind wire.WatchKind, path string) (found bool) {
 }
 
 func (w connWatches) Remove(kind wire.WatchKind, path string) (found bool) {
+	delete(w.c.hidden, hiddenKey{event: changeEvents[kind], path: path})
 	w.with(func(t *watch.Table[*conn]) { found = t.Remove(w.c, kind, path) })
 	return found
 }
 
 func (w connWatches) RemoveID(id wire.WatchID) (found bool) {
+	delete(w.c.hidden, hiddenKey{id: id})
 	w.with(func(t *watch.Table[*conn]) { found = t.RemoveID(w.c, id) })
 	return found
 }

@@ -16,12 +16,13 @@ type baseline struct {
 	zxid, epoch   znode.Zxid
 	detached      int // number of detached sessions
 	accessVersion uint64
+	aclChanges    uint64
 }
 
 func (st *store) baseline() baseline {
 	return baseline{
 		zxid: st.Zxid(), epoch: st.Epoch(),
-		detached: st.Sessions().Detached(), accessVersion: st.AccessVersion(),
+		detached: st.Sessions().Detached(), accessVersion: st.AccessVersion(), aclChanges: st.Tree().ACLChanges(),
 	}
 }
 

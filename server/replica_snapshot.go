@@ -157,6 +157,7 @@ func (r *replica) resync(before *store) {
 		r.closeConn(c, wire.CodeNoQuorum, "this server has loaded a snapshot; reconnect to resume the watches")
 	}
 	r.deliverSkipped()
+	r.revealHidden()
 	r.proposer.SnapshotInstalled()
 	r.lease.Reconcile(r.st.Sessions(), r.now())
 	for _, c := range r.conns.allBound() {

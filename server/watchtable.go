@@ -21,6 +21,7 @@ type watchTable struct {
 
 	etcdWatchers map[*etcdClient]struct{} // etcd clients that have watches
 	absent       memlimit.AbsentWatches
+	hiding       sync.Map // its keys are the connections that have had hidden events
 
 	backlog   *backlog
 	redirects redirect.Tracker
@@ -62,6 +63,7 @@ func (w *watchTable) drop(c *conn) {
 	for !w.dropSome(c) {
 	}
 	w.backlog.discard(c)
+	w.hiding.Delete(c)
 }
 
 // absentWatchesAge is the aging interval of [memlimit.AbsentWatches]. When a watch fires, is
