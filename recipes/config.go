@@ -159,7 +159,7 @@ func (cf *Config[T]) Get(ctx context.Context) (Versioned[T], error) {
 // [client.ErrMismatch] (see [IfCurrent]), [client.ErrTooLarge] or an error from
 // [client.Client.Create].
 func (cf *Config[T]) Set(ctx context.Context, value T, options ...ConfigSetOption) (Versioned[T], error) {
-	v, err := cf.write(ctx, configChangeOf(options), func(*revision) (T, []client.Op, error) { return value, nil, nil })
+	v, err := cf.write(ctx, configChangeOf(options), func(*revision) (draft[T], error) { return draft[T]{value: value}, nil })
 	return v, failed("set", cf.path, err)
 }
 
@@ -168,15 +168,15 @@ func (cf *Config[T]) Set(ctx context.Context, value T, options ...ConfigSetOptio
 // that error. It returns [ErrInvalid] if either value is invalid, and otherwise fails like
 // [Config.Set].
 func (cf *Config[T]) Update(ctx context.Context, f func(T) (T, error), options ...ConfigSetOption) (Versioned[T], error) {
-	v, err := cf.write(ctx, configChangeOf(options), func(r *revision) (value T, _ []client.Op, err error) {
+	v, err := cf.write(ctx, configChangeOf(options), func(r *revision) (d draft[T], err error) {
 		var present Versioned[T]
 		if r.version > 0 {
 			if present, err = cf.versioned(ctx, *r); err != nil {
-				return value, nil, err
+				return d, err
 			}
 		}
-		value, err = f(present.Value)
-		return value, nil, err
+		d.value, err = f(present.Value)
+		return d, err
 	})
 	return v, failed("update", cf.path, err)
 }
@@ -189,17 +189,21 @@ func (cf *Config[T]) Rollback(ctx context.Context, version int64, options ...Con
 	if ch.comment == "" {
 		ch.comment = fmt.Sprintf("rollback to version %d", version)
 	}
-	v, err := cf.write(ctx, ch, func(r *revision) (value T, _ []client.Op, err error) {
-		if r.external && r.version == version {
-			value, err = cf.decode(r.data)
-			return value, nil, err
+	v, err := cf.write(ctx, ch, func(r *revision) (d draft[T], err error) {
+		d.exact = r.data
+		if !r.external || r.version != version {
+			e, err := readVersion(ctx, cf.c, cf.path, version)
+			if err != nil {
+				return d, err
+			}
+			var record versionRecord
+			if err := json.Unmarshal(e.data, &record); err != nil {
+				return d, invalid(err)
+			}
+			d.exact, d.guards = record.Value, []client.Op{client.CheckOp(e.path, client.IfCzxid(e.stat.Czxid))}
 		}
-		e, err := readVersion(ctx, cf.c, cf.path, version)
-		if err != nil {
-			return value, nil, err
-		}
-		old := cf.fromHistory(e)
-		return old.Value, []client.Op{client.CheckOp(e.path, client.IfCzxid(e.stat.Czxid))}, old.Err
+		d.value, err = cf.decode(d.exact)
+		return d, err
 	})
 	return v, failed("rollback", cf.path, err)
 }
@@ -260,10 +264,16 @@ func (cf *Config[T]) direct(ctx context.Context) (Versioned[T], error) {
 	return v, nil
 }
 
-// write calls next with the current revision and stores the value that next returns. next also
-// returns guard operations, which are added to the same transaction. On conflict, write rereads the
-// revision and calls next again.
-func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revision) (T, []client.Op, error)) (Versioned[T], error) {
+// A draft is a value to be written.
+type draft[T any] struct {
+	value  T
+	exact  json.RawMessage // if not nil, it is stored instead of value, whose type may lack some fields
+	guards []client.Op     // added to the same transaction
+}
+
+// write calls next with the current revision and stores the draft that next returns. On conflict,
+// it rereads the revision and calls next again.
+func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revision) (draft[T], error)) (Versioned[T], error) {
 	who, err := cf.c.WhoAmI(ctx)
 	if err != nil {
 		return Versioned[T]{}, err
@@ -279,11 +289,15 @@ func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revi
 		if err := ch.allowed(&r); err != nil {
 			return Versioned[T]{}, err
 		}
-		value, guards, err := next(&r)
+		d, err := next(&r)
 		if err != nil {
 			return Versioned[T]{}, err
 		}
-		data, schemaOps, err := cf.prepare(ctx, &r, ch, value)
+		var stored any = d.value
+		if d.exact != nil {
+			stored = d.exact
+		}
+		data, schemaOps, err := cf.prepare(ctx, &r, ch, stored)
 		if err != nil {
 			return Versioned[T]{}, err
 		}
@@ -291,12 +305,12 @@ func (cf *Config[T]) write(ctx context.Context, ch configChange, next func(*revi
 		if err != nil {
 			return Versioned[T]{}, err
 		}
-		stat, overtaken, err := r.replace(ctx, cf.c, cf.path, data, ch, keep, append(guards, schemaOps...))
+		stat, overtaken, err := r.replace(ctx, cf.c, cf.path, data, ch, keep, append(d.guards, schemaOps...))
 		if !overtaken {
 			if err != nil {
 				return Versioned[T]{}, err
 			}
-			return Versioned[T]{Value: value, Version: r.next(), Zxid: stat.Mzxid, Time: time.UnixMilli(stat.MtimeMS)}, nil
+			return Versioned[T]{Value: d.value, Version: r.next(), Zxid: stat.Mzxid, Time: time.UnixMilli(stat.MtimeMS)}, nil
 		}
 		if _, err := retry.wait(ctx); err != nil {
 			return Versioned[T]{}, err
@@ -334,7 +348,7 @@ func (cf *Config[T]) fromHistory(e keptVersion) Versioned[T] {
 }
 
 // encode returns value as JSON, after checking that the JSON decodes to a valid value.
-func (cf *Config[T]) encode(value T) ([]byte, error) {
+func (cf *Config[T]) encode(value any) ([]byte, error) {
 	data, err := marshal(value)
 	if err != nil {
 		return nil, invalid(err)

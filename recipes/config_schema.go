@@ -53,7 +53,7 @@ func (cf *Config[T]) Check(ctx context.Context, value T, options ...ConfigSetOpt
 
 // prepare encodes and checks the value of a change to r. It returns the operations which ensure
 // that the value is stored beside the schema that it was checked against.
-func (cf *Config[T]) prepare(ctx context.Context, r *revision, ch configChange, value T) (data []byte, ops []client.Op, err error) {
+func (cf *Config[T]) prepare(ctx context.Context, r *revision, ch configChange, value any) (data []byte, ops []client.Op, err error) {
 	for name := range strings.SplitSeq(cf.path, "/") {
 		// A config with a history of its own already exists, so writing it adds no false version.
 		if name == layout.SchemaName || layout.ParseVersion(name) > 0 && len(r.kept) == 0 {

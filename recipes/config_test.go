@@ -113,6 +113,17 @@ func TestConfigRollbackGoesForward(t *testing.T) {
 	}
 }
 
+func TestConfigRollbackKeepsUnknownFields(t *testing.T) {
+	path := tree(t)
+	whole, partial := recipes.NewConfig[map[string]int](dial(t), path), recipes.NewConfig[limits](dial(t), path)
+	must(t, errorOf(whole.Set(within(t), map[string]int{"rate": 7, "burst": 20})))
+	must(t, errorOf(partial.Set(within(t), limits{8})))
+	must(t, errorOf(partial.Rollback(within(t), 1)))
+	if v, err := whole.Get(within(t)); err != nil || v.Value["rate"] != 7 || v.Value["burst"] != 20 {
+		t.Errorf("%+v, %v", v, err)
+	}
+}
+
 func TestConfigHistoryIsBounded(t *testing.T) {
 	cf, c := configs(t, recipes.WithHistory[limits](3))
 	for rate := 1; rate <= 10; rate++ {
