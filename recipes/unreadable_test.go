@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -145,7 +146,7 @@ func TestWatchersFailWhenANodeIsHidden(t *testing.T) {
 }
 
 func TestWatchersCatchUpWhenAPermissionReturns(t *testing.T) {
-	for _, by := range []string{"role", "ACL"} {
+	for _, by := range []string{"role", "role, reconnecting", "ACL", "ACL, reconnecting"} {
 		t.Run(by, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				cluster, root := startWithRoot(t)
@@ -157,10 +158,10 @@ func TestWatchersCatchUpWhenAPermissionReturns(t *testing.T) {
 				c, dir := cluster.Client(t), "/app"
 				permit := func(allowed bool) {
 					acl := map[bool]access.List{true: access.Open(), false: access.Creator()}[allowed]
-					must(t, errorOf(root.SetACL(ctx, dir, acl)))
 					must(t, errorOf(root.SetACL(ctx, dir+"/value", acl)))
+					must(t, errorOf(root.SetACL(ctx, dir, acl)))
 				}
-				if by == "role" {
+				if strings.HasPrefix(by, "role") {
 					c, dir = cluster.Client(t, func(c *client.Config) { c.Token = token }), access.NamespacePath("team")+dir
 					permit = func(allowed bool) { must(t, users.Put(ctx, "bob", map[bool][]string{true: {"team"}}[allowed]...)) }
 				}
@@ -168,6 +169,9 @@ func TestWatchersCatchUpWhenAPermissionReturns(t *testing.T) {
 				cache, err := recipes.NewCache(ctx, c, dir)
 				must(t, err)
 				defer cache.Close()
+				skipping, err := recipes.NewCache(ctx, c, dir, recipes.SkipUnreadable())
+				must(t, err)
+				defer skipping.Close()
 				var value *client.Watch
 				must(t, errorOf(c.Get(ctx, dir+"/value", client.WithWatch(&value))))
 				holder, err := recipes.NewLock(root, dir+"-lock").Acquire(ctx)
@@ -178,7 +182,12 @@ func TestWatchersCatchUpWhenAPermissionReturns(t *testing.T) {
 				permit(false)
 				must(t, holder.Release(ctx))
 				must(t, errorOf(root.Set(ctx, dir+"/value", []byte("new"))))
-				time.Sleep(time.Second)
+				if strings.HasSuffix(by, "reconnecting") {
+					must(t, errorOf(root.Multi(ctx, client.CreateOp("/later", nil))))
+					must(t, c.Sync(ctx)) // the watches' position is now past the hidden changes
+					cluster.CutClients(0)
+				}
+				time.Sleep(2 * time.Second)
 				select {
 				case <-value.C():
 					t.Fatal("a hidden change has fired a watch")
@@ -188,12 +197,37 @@ func TestWatchersCatchUpWhenAPermissionReturns(t *testing.T) {
 
 				must(t, <-waiter)
 				testkit.Eventually(t, "the watch", func() bool { return len(value.C()) > 0 })
-				testkit.Eventually(t, "the cache", func() bool {
-					view, _ := cache.View()
-					node, _ := view.Get(dir + "/value")
-					return string(node.Data) == "new"
-				})
+				for _, cache := range []*recipes.Cache{cache, skipping} {
+					testkit.Eventually(t, "the cache", func() bool {
+						view, _ := cache.View()
+						node, _ := view.Get(dir + "/value")
+						return string(node.Data) == "new"
+					})
+				}
 			})
 		})
 	}
+}
+
+func TestChangeInAHiddenSubtreeIsAGapOnlyOnceItIsReadable(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root := startWithRoot(t)
+		c, ctx := cluster.Client(t), within(t)
+		for _, path := range []string{"/a", "/a/x", "/b", "/b/x"} {
+			must(t, errorOf(root.Multi(ctx, client.CreateOp(path, nil, client.WithACL(access.Creator())))))
+		}
+		w, err := c.AddWatch(ctx, "/", client.Recursive())
+		must(t, err)
+		defer w.Close()
+		must(t, errorOf(root.Multi(ctx, client.DeleteOp("/a/x"), client.DeleteOp("/b/x"))))
+		must(t, admin.UsersOf(root).Put(ctx, "unrelated"))
+		must(t, errorOf(root.Multi(ctx, client.CreateOp("/marker", nil))))
+		if e := <-w.C(); e.Path != "/marker" {
+			t.Fatalf("the watch reports %+v", e)
+		}
+		must(t, errorOf(root.SetACL(ctx, "/a", access.Open())))
+		if e := <-w.C(); e.Type != client.EventGap {
+			t.Errorf("the watch reports %+v", e)
+		}
+	})
 }

@@ -73,13 +73,13 @@ type conn struct {
 	queue           queue
 	barrier         barrierState
 	lag             lag
-	replay          *watch.Replay[*conn]     // progress of a partly served AddWatches request
-	fired           int                      // number of fired one-shot watches not yet replaced
-	hidden          map[hiddenKey]wire.Event // the latest hidden event of each watch
-	withheld        []wire.Event             // hidden events whose one-shot watches must be rearmed
-	needsResume     bool                     // see [conn.resume]
-	reserved        bool                     // the first queued read holds or awaits reserved memory
-	established     bool                     // the handshake succeeded
+	replay          *watch.Replay[*conn] // progress of a partly served AddWatches request
+	fired           int                  // number of fired one-shot watches not yet replaced
+	hidden          map[hiddenChange]struct{}
+	withheld        []wire.Event // hidden events whose one-shot watches must be rearmed
+	needsResume     bool         // see [conn.resume]
+	reserved        bool         // the first queued read holds or awaits reserved memory
+	established     bool         // the handshake succeeded
 	// sawAllWrites is set while two conditions hold: each of this connection's applied writes got a
 	// response, and none of its other writes can be applied once the session is reattached. See
 	// [conn.sessionMoved].

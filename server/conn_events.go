@@ -67,7 +67,7 @@ func (c *conn) filterEvent(n *watch.Notification) bool {
 		}
 		deliverable := visible.Redact(caller, tree, n)
 		if !deliverable {
-			c.hide(n)
+			c.hideEvent(n)
 			return false
 		}
 	}

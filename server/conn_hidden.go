@@ -1,18 +1,23 @@
 package server
 
 import (
+	"maps"
+
 	"github.com/coxswain-io/coxswain/access"
+	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/visible"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/wire"
 )
 
-// A hiddenKey identifies a watch that has missed an event because its user lacked a permission. If
-// the permission returns, the watch must fire, or its lock would hang and its cache stay outdated.
-type hiddenKey struct {
-	id wire.WatchID // zero for a one-shot watch, which the other fields identify
+// hiddenMax limits a connection's hidden changes, which Apply checks whenever a permission changes.
+const hiddenMax = 1000
 
-	event wire.EventType
+// A hiddenChange records that a watch may have missed an event because its user cannot read path.
+// If the permission returns, the watch must fire, or its lock would hang and its cache stay outdated.
+type hiddenChange struct {
+	id    wire.WatchID   // zero for a one-shot watch
+	event wire.EventType // what to send; a persistent watch gets a gap
 	path  string
 }
 
@@ -21,37 +26,70 @@ var changeEvents = map[wire.WatchKind]wire.EventType{
 	wire.WatchData: wire.EventDataChanged, wire.WatchChild: wire.EventChildrenChanged,
 }
 
-// hide records that n was not sent. The caller holds c.mu.
-func (c *conn) hide(n *watch.Notification) {
-	e := n.Event
-	key := hiddenKey{id: e.Watch}
+// hideEvent records that n was not sent. Like the other methods of conn in this file, it needs the
+// state lock and c.mu.
+func (c *conn) hideEvent(n *watch.Notification) {
+	e := &n.Event
 	if e.Watch == 0 {
-		key = hiddenKey{event: e.Type, path: e.Path}
-		c.withheld = append(c.withheld, e)
-	} else if n.Options&wire.ReportHidden == 0 || access.Reserved(e.Path) {
+		c.withheld = append(c.withheld, *e)
+		c.hide(hiddenChange{event: e.Type, path: e.Path})
 		return
 	}
-	if c.hidden == nil {
-		c.hidden = map[hiddenKey]wire.Event{}
-		c.watches.hiding.Store(c, nil)
+	// The highest unreadable node stands for all changes below it.
+	var highest string
+	for path := e.Path; ; path = nodepath.Parent(path) {
+		if !c.mayRead(path) {
+			highest = path
+		}
+		if len(path) <= len(n.Root) {
+			break
+		}
 	}
-	c.hidden[key] = e
+	if highest == n.Root || highest != "" && n.Options&wire.ReportHidden != 0 && !access.Reserved(highest) {
+		c.hide(hiddenChange{e.Watch, wire.EventGap, highest})
+	}
 }
 
-// forgetHidden drops the hidden events of the one-shot watches that e ends. The caller holds c.mu.
+// hideRestored records h for a restored watch if its node is unreadable, because the previous
+// connection may have hidden its events.
+func (c *conn) hideRestored(h hiddenChange) {
+	if c.protocol.traits().redactsEvents && !c.mayRead(h.path) {
+		c.hide(h)
+	}
+}
+
+func (c *conn) mayRead(path string) bool {
+	return visible.Path(c.access(), c.replica.locked().Tree(), path)
+}
+
+func (c *conn) hide(h hiddenChange) {
+	if c.hidden == nil {
+		c.hidden = map[hiddenChange]struct{}{}
+		c.watches.hiding.Store(c, nil)
+	}
+	if len(c.hidden) < hiddenMax {
+		c.hidden[h] = struct{}{}
+	}
+}
+
+// forgetHidden drops the hidden changes of the one-shot watches that e ends.
 func (c *conn) forgetHidden(e *wire.Event) {
 	if len(c.hidden) == 0 || e.Watch != 0 {
 		return
 	}
 	for _, change := range changeEvents {
 		if e.Type == change || e.Type == wire.EventDeleted {
-			delete(c.hidden, hiddenKey{event: change, path: e.Path})
+			delete(c.hidden, hiddenChange{event: change, path: e.Path})
 		}
 	}
 }
 
+func (c *conn) forgetHiddenOf(id wire.WatchID) {
+	maps.DeleteFunc(c.hidden, func(h hiddenChange, _ struct{}) bool { return h.id == id })
+}
+
 // rearmWithheld restores the one-shot watches whose events were withheld, because a later deletion
-// may be visible. The caller holds the state lock and c.mu.
+// may be visible.
 func (c *conn) rearmWithheld() {
 	for _, e := range c.withheld {
 		for kind, change := range changeEvents {
@@ -66,39 +104,35 @@ func (c *conn) rearmWithheld() {
 	c.withheld = nil
 }
 
-// revealHidden sends the hidden events that the latest change of roles or ACLs has made visible. It
+// revealHidden sends the hidden changes that the latest change of roles or ACLs has made visible. It
 // must precede that transaction's events and replies, after which clients would ignore its zxid.
 func (r *replica) revealHidden() {
-	r.watches.hiding.Range(func(c, _ any) bool {
-		c.(*conn).reveal()
+	r.watches.hiding.Range(func(key, _ any) bool {
+		c := key.(*conn)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for h := range c.hidden {
+			c.reveal(h)
+		}
 		return true
 	})
 	r.deliverSkipped()
 }
 
-// reveal is revealHidden for one connection. A persistent watch gets a gap.
-func (c *conn) reveal() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	caller, st := c.access(), c.replica.locked()
-	for key, e := range c.hidden {
-		n := watch.Notification{Event: e, Options: wire.ReportHidden}
-		if !visible.Event(caller, st.Tree(), &n) && !visible.Redact(caller, st.Tree(), &n) {
-			continue
-		}
-		delete(c.hidden, key)
-		if e.Watch != 0 {
-			e = wire.Event{Type: wire.EventGap, From: e.Zxid - 1, Path: "/", Watch: e.Watch}
-		}
-		e.Zxid = st.Zxid()
-		armed := true
-		for kind, change := range changeEvents {
-			if e.Type == change {
-				armed = connWatches{c}.Remove(kind, e.Path)
-			}
-		}
-		if armed {
-			c.replica.addFired(c, watch.Notification{Event: e})
+func (c *conn) reveal(h hiddenChange) {
+	showsExistence := h.event == wire.EventCreated || h.event == wire.EventDeleted // see [visible.Redact]
+	if !c.mayRead(h.path) && !(showsExistence && c.access().MayAsk(h.path)) {
+		return
+	}
+	delete(c.hidden, h)
+	for kind, change := range changeEvents {
+		if h.event == change && !(connWatches{c}).Remove(kind, h.path) {
+			return // it has ended meanwhile
 		}
 	}
+	e := wire.Event{Type: h.event, Zxid: c.replica.locked().Zxid(), Path: h.path, Watch: h.id}
+	if h.id != 0 {
+		e.From, e.Path = e.Zxid-1, "/"
+	}
+	c.replica.addFired(c, watch.Notification{Event: e})
 }

@@ -101,13 +101,13 @@ func (w connWatches) Has(kind wire.WatchKind, path string) (found bool) {
 }
 
 func (w connWatches) Remove(kind wire.WatchKind, path string) (found bool) {
-	delete(w.c.hidden, hiddenKey{event: changeEvents[kind], path: path})
+	delete(w.c.hidden, hiddenChange{event: changeEvents[kind], path: path})
 	w.with(func(t *watch.Table[*conn]) { found = t.Remove(w.c, kind, path) })
 	return found
 }
 
 func (w connWatches) RemoveID(id wire.WatchID) (found bool) {
-	delete(w.c.hidden, hiddenKey{id: id})
+	w.c.forgetHiddenOf(id)
 	w.with(func(t *watch.Table[*conn]) { found = t.RemoveID(w.c, id) })
 	return found
 }
@@ -115,6 +115,12 @@ func (w connWatches) RemoveID(id wire.WatchID) (found bool) {
 func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(watch.Notification)) error {
 	w.c.restoresByReading = false
 	resuming := w.resuming()
+	for _, path := range list.Data {
+		w.c.hideRestored(hiddenChange{event: wire.EventDataChanged, path: path})
+	}
+	for _, path := range list.Child {
+		w.c.hideRestored(hiddenChange{event: wire.EventChildrenChanged, path: path})
+	}
 	return w.restore(func(a watch.Adder[*conn]) error {
 		return a.CatchUp(w.c, since, list, w.lookupSince(since), func(_ *conn, n watch.Notification) {
 			if resuming {
@@ -152,6 +158,9 @@ func (w connWatches) Begin(specs []wire.WatchSpec) error {
 	quiet := native.NewQuiet(st.State, st.history)
 	specs = slices.Clone(specs)
 	for i, s := range specs {
+		if !s.FromNow {
+			w.c.hideRestored(hiddenChange{s.ID, wire.EventGap, s.Path})
+		}
 		if !s.FromNow && s.Since >= st.ResumeFloor(s.Path) {
 			specs[i].Since = quiet.Skip(s.Path, s.Mode == wire.Recursive, s.Since)
 		}

@@ -180,7 +180,7 @@ func appendDeliveries[W comparable](all []delivery[W], watches []*persistentWatc
 // gap that ends at zxid.
 func (d *delivery[W]) notification(zxid znode.Zxid, c *znode.Change, number uint64) Notification {
 	spec := &d.watch.spec
-	n := Notification{Event: wire.Event{Zxid: zxid, Type: d.event, Path: spec.Path, Watch: spec.ID}, Options: spec.Options, Change: number}
+	n := Notification{Event: wire.Event{Zxid: zxid, Type: d.event, Path: spec.Path, Watch: spec.ID}, Root: spec.Path, Options: spec.Options, Change: number}
 	switch d.event {
 	case wire.EventGap:
 		n.Event.From = d.from

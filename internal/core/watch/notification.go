@@ -8,6 +8,7 @@ import (
 // Notification is one event for one watcher.
 type Notification struct {
 	Event wire.Event // without Stat and Data; Watch is 0 for one-shot watches
+	Root  string     // the path of a persistent watch
 
 	// Node is the node right after the change, if Options requests its stat or data. It is nil for
 	// Deleted, ChildrenChanged and Gap. It may be retained. If Options requests no data, it may lack
