@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -165,13 +166,21 @@ func TestConfigWatchFollowsADirectWriteOfTheSchema(t *testing.T) {
 }
 
 func TestConfigSchemaGetsTheConfigsACL(t *testing.T) {
-	cf, c := configs(t)
-	setRate(t, cf, 1)
-	list := access.List{{Perms: access.Read | access.Write | access.Create, ID: access.Anyone}}
-	must(t, errorOf(c.SetACL(within(t), "/c", list)))
-	setRate(t, cf, 2, recipes.WithSchema([]byte(rateUpTo10)))
-	if got, _, err := c.ACL(within(t), "/c/.schema"); !slices.Equal(got, list) {
-		t.Errorf("the schema has the ACL %v: %v", got, err)
+	for _, hasValue := range []bool{true, false} {
+		t.Run(fmt.Sprint("value=", hasValue), func(t *testing.T) {
+			cf, c := configs(t)
+			if hasValue {
+				setRate(t, cf, 1)
+			} else {
+				must(t, errorOf(c.Multi(within(t), client.CreateOp("/c", nil, client.Parents()))))
+			}
+			list := access.List{{Perms: access.Read | access.Write | access.Create, ID: access.Anyone}}
+			must(t, errorOf(c.SetACL(within(t), "/c", list)))
+			setRate(t, cf, 2, recipes.WithSchema([]byte(rateUpTo10)))
+			if got, _, err := c.ACL(within(t), "/c/.schema"); !slices.Equal(got, list) {
+				t.Errorf("the schema has the ACL %v: %v", got, err)
+			}
+		})
 	}
 }
 

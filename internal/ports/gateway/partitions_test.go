@@ -104,3 +104,31 @@ func TestPartitionMemberNameIsUnique(t *testing.T) {
 		}
 	})
 }
+
+func TestPartitionLockExcludesAGoMember(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1)
+		s := serve(t, cluster, 0)
+		const name, body = "eu west/1", `{"member": "web", "partitions": ["eu west/1"], "known": []}`
+		session := s.open(t, "?ttl=10m")
+		joined := s.expect(t, 200, "POST /v1/partitions/%2Fwork/join", body, session).contender()
+		var a struct{ Locks []string }
+		response := s.expect(t, 200, "POST /v1/partitions/%2Fwork/assignment?wait=5s", body)
+		if err := json.Unmarshal([]byte(response.body), &a); err != nil || len(a.Locks) != 1 {
+			t.Fatalf("%s: %v", response.body, err)
+		}
+		s.expect(t, 200, "POST /v1/locks/"+url.PathEscape(a.Locks[0]), "", session)
+		s.expect(t, 204, "DELETE /v1/partitions/%2Fwork/join?ticket="+joined.Ticket, "", session)
+		native, err := recipes.NewPartitioner(cluster.Client(t), "/work", []string{name}).Join(t.Context(), "go")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer native.Close(t.Context())
+		select {
+		case p := <-native.C():
+			t.Errorf("%s has two owners", p.Name)
+			_ = p.Release(t.Context())
+		case <-time.After(5 * time.Second):
+		}
+	})
+}
