@@ -40,8 +40,9 @@ type Hold struct {
 	releaser releaser
 	removing atomic.Bool // remove has been called
 
-	// Held during endWith, so that its deletion of the node is not reported as a loss.
-	finalCommit sync.Mutex
+	// Held during endWith, so that its deletion of the node is not reported as a loss. A mutex
+	// would stop the clock of a testing/synctest bubble while that write is in flight.
+	finalCommit chan struct{}
 }
 
 // newHold returns a hold on nodes that the service has just confirmed. Its context carries the
@@ -57,7 +58,7 @@ func newHold(ctx context.Context, c *client.Client, op, path string, nodes []nod
 	if session.Err() != nil {
 		return nil, context.Cause(session)
 	}
-	h := &Hold{c: c, op: op, path: path, nodes: nodes}
+	h := &Hold{c: c, op: op, path: path, nodes: nodes, finalCommit: make(chan struct{}, 1)}
 	h.ended, h.cancel = context.WithCancelCause(session)
 	h.ctx = withValues{h.ended, ctx}
 	h.watches = make([]*client.Watch, len(nodes))
@@ -124,8 +125,8 @@ func (h *Hold) setWatch(n node) *client.Watch {
 		return w
 	}
 	w.Close()
-	h.finalCommit.Lock()
-	defer h.finalCommit.Unlock()
+	h.finalCommit <- struct{}{}
+	defer func() { <-h.finalCommit }()
 	h.cancel(n.lossError(h.c))
 	return nil
 }
@@ -220,8 +221,8 @@ func (h *Hold) commitAndEnd(ctx context.Context, ops ...client.Op) (results []cl
 
 // endWith is like commitAndEnd for a write that checks and deletes the hold's node by itself.
 func (h *Hold) endWith(write func() error) error {
-	h.finalCommit.Lock()
-	defer h.finalCommit.Unlock()
+	h.finalCommit <- struct{}{}
+	defer func() { <-h.finalCommit }()
 	if errors.Is(context.Cause(h.ctx), ErrReleased) {
 		return &Error{Op: "commit", Path: h.path, Err: ErrReleased}
 	}

@@ -188,6 +188,21 @@ func TestAbortRemovesAJobInAnyState(t *testing.T) {
 	})
 }
 
+// The hold learns of its loss while Finish is in flight. Its wait for Finish must not stop virtual
+// time, which applications use in their tests.
+func TestFinishJustAfterAbortReturnsOnVirtualTime(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := servertest.StartVirtual(t, 1)
+		q := recipes.NewQueue(cluster.Client(t), "/q")
+		id := addJob(t, q, 0)
+		running := take(t, q, "job")
+		cluster.Delay(100 * time.Millisecond)
+		must(t, q.Abort(within(t), id))
+		time.Sleep(time.Millisecond) // the hold's check of its claim goes first
+		wantError(t, "the aborted job's finish", errorOf(running.Finish(within(t), nil, 0)), recipes.ErrLost)
+	})
+}
+
 func TestResultHasTheJobsACL(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster, root := startWithRoot(t)
