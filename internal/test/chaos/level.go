@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -14,7 +16,7 @@ import (
 )
 
 // recipeClients make recipeSteps steps in each round, of up to a dozen calls each.
-const recipeClients, recipeSteps = 4, 150
+const recipeClients, recipeSteps = 4, 210
 
 // upgrade replaces the servers of Config.Founder with Config.Binary, which keeps their feature level.
 func (r *run) upgrade(ctx context.Context) error {
@@ -46,26 +48,34 @@ func (r *run) awaitLevel(ctx context.Context, want state.Level) error {
 
 func (r *run) raisesIn(round int) bool { return r.Founder != "" && round == 1 }
 
-// raise raises the feature level after a delay, with as many attempts as the faults require.
-func (r *run) raise(ctx context.Context, delay time.Duration) error {
+// raise raises the feature level after a delay, with as many attempts as the faults require. It sets
+// raised once the cluster has decided, which may be long before every server knows.
+func (r *run) raise(ctx context.Context, delay time.Duration, raised *atomic.Bool) error {
 	if err := pass(ctx, delay); err != nil {
 		return err
 	}
 	if err := r.changeMembers(ctx, []string{"level", fmt.Sprint(state.LevelNewest)}); err != nil {
 		return err
 	}
+	raised.Store(true)
 	r.Tell("  the level is raised to %d", state.LevelNewest)
 	return r.awaitLevel(ctx, state.LevelNewest)
 }
 
+func (e episode) fillsDisk() bool {
+	return slices.ContainsFunc(e.kinds, func(k Kind) bool { return k.Name == "full" || k.Name == "overfull" })
+}
+
 // recipeRound runs workload.Recipes during the faults of round n, which last for about takes, and
 // returns the violations. The first round of an upgraded cluster also raises its level.
-func (r *run) recipeRound(ctx context.Context, n int, w Work, takes time.Duration) (found []string) {
+func (r *run) recipeRound(ctx context.Context, n int, w Work, plan []episode, takes time.Duration) (found []string) {
 	var raising sync.WaitGroup
 	var raiseErr error
+	var raised atomic.Bool
+	raised.Store(!r.raisesIn(n))
 	if r.raisesIn(n) {
 		delay := time.Duration(rand.New(rand.NewPCG(w.Seed, 1)).Int64N(int64(takes)))
-		raising.Go(func() { raiseErr = r.raise(ctx, delay) })
+		raising.Go(func() { raiseErr = r.raise(ctx, delay, &raised) })
 	}
 	start := time.Now()
 	situations, err := workload.Recipes(ctx, workload.Config{
@@ -78,6 +88,7 @@ func (r *run) recipeRound(ctx context.Context, n int, w Work, takes time.Duratio
 			w.Calm()
 			raising.Wait()
 		},
+		Raised: raised.Load, MayLackSpace: r.MemoryLimit > 0 || slices.ContainsFunc(plan, episode.fillsDisk),
 	})
 	raising.Wait()
 	for name, count := range situations {

@@ -42,7 +42,7 @@ func (r *run) round(ctx context.Context, n int) (found []string, err error) {
 	load.Go(func() { recorded, failed = r.Load(limited, work) })
 	var mixed, recipes []string
 	if r.Recipes {
-		load.Go(func() { recipes = r.recipeRound(limited, n, work, takes) })
+		load.Go(func() { recipes = r.recipeRound(limited, n, work, plan, takes) })
 	}
 	if r.deployment != nil {
 		load.Go(func() { mixed = r.mixedRound(limited, n, seed, healed) })

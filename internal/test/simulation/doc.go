@@ -39,7 +39,7 @@
 // # Checks
 //
 // Violations start with the name of a rule. Package raftcheck defines R1 to R10, package workload
-// F1 to F5, and package history most properties that start with P. The truth runs the service's own
+// F1 to F10, and package history most properties that start with P. The truth runs the service's own
 // state machine, so it only tells the following models what was decided, and when:
 //
 //	P9  All replicas apply the same commands and reach the same state, also through snapshots.
@@ -157,6 +157,6 @@
 //   - Users change, members move and disks are rolled back only outside the random faults.
 //   - Except in H1, a watch gap or a compaction error is accepted even if the server has the history.
 //   - No client provokes the admission rules for mixed locks, for children of etcd keys, and
-//     for roles that name etcd keys.
+//     for roles that name etcd keys. Package admission has random tests of the first and the last.
 //   - No server reaches its memory limit. Other tests cover that.
 package simulation

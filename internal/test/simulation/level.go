@@ -33,8 +33,9 @@ func (s *servers) useRecipes(ctx context.Context, cfg workload.Config) error {
 		cfg.User, cfg.Password, cfg.InsecureLogin = superUser, client.NewSecret(superPassword), true // to set quotas
 		return dial(ctx, i, cfg)
 	}
+	cfg.Raised = func() bool { return s.truth.st.Level() == state.LevelNewest }
 	cfg.Calm = func() {
-		if s.truth.st.Level() == state.LevelNewest {
+		if cfg.Raised() {
 			s.count("raised under faults")
 		}
 		heal()

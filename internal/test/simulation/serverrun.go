@@ -109,6 +109,9 @@ func (r *serverRun) work(level state.Level) {
 		r.disturb(ctx, r.faults, r.rng.IntN(2) == 0)
 	})
 	faults.run(func(ctx context.Context) {
+		if r.raise { // the recipes need some time at each level
+			wait(ctx, time.Duration(r.rng.Int64N(int64(serverFaultsLast/2))))
+		}
 		r.raiseUnderFaults(ctx, level, time.Duration(1+r.rng.Int64N(int64(raisePauseMax))))
 	})
 	working, cancel := context.WithTimeout(context.Background(), serverFaultsLast+faultLasts)

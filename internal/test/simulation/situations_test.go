@@ -48,6 +48,8 @@ var largeWriteSituations = []string{
 var raiseSituations = []string{
 	"raised under faults", "jobs finished", "job de-duplicated", "job delivered again",
 	"queue paused", "permits held", "quota filled", "job error evicted", "tokens taken",
+	"result not stored", "result of a later attempt", "progress seen", "running job aborted",
+	"key ended before the raise", "key kept by a waiting job", "parent deleted before the raise", "parent kept",
 }
 
 var catchUpSituations = []string{

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"slices"
 	"sort"
+	"strings"
 	"time"
 
 	"github.com/coxswain-io/coxswain/client"
@@ -106,6 +107,7 @@ func (t *truth) left() (expiring int, ephemerals []string) {
 		switch r := n.Record(); {
 		case r.Kind == znode.Ephemeral:
 			ephemerals = append(ephemerals, r.Path)
+		case strings.Contains(r.Path, "/"+znode.JobKeysName+"/") && t.st.KeepsKey(n): // its job still waits
 		case r.Kind == znode.TTL && r.NumChildren == 0 && time.Duration(r.TTLMS)*time.Millisecond <= shortTTLMax:
 			expiring++
 		}

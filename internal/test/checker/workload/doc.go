@@ -40,6 +40,13 @@
 //	F3  Idle queues and job errors give way to a write that needs their space, and jobs do not.
 //	F4  A parent with data stays after its last child.
 //	F5  A semaphore keeps its limit, although its node comes and goes.
+//	F6  A finished job has the result of the attempt that acknowledged it.
+//	F7  A job shows the progress of its running attempt, and of no other.
+//	F8  A job is either finished or aborted, and a lookup reports which.
+//	F9  A key lasts while its job waits, and ends when the job is aborted.
+//	F10 A parent that was then created if absent stays after its last child.
+//
+// Until [Config].Raised reports level 17, a job may leave no record, and keys and parents may end early.
 //
 // # Steady load
 //

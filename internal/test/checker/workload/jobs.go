@@ -14,14 +14,18 @@ import (
 // A job is what the clients know about the job whose data is its number. Its fields are guarded by
 // recipeRun.mu.
 type job struct {
-	id      string // empty until a producer or a worker has seen the job
-	handled bool
+	id        string // empty until a producer or a worker has seen the job
+	handled   bool
+	mustStore bool // see recipeRun.mustStore
 }
 
 // The number of a job decides what happens to it, so that handlers need no randomness.
 func hasKey(number int) bool    { return number%2 == 0 }
 func failsOnce(number int) bool { return number%5 == 0 }
 func hasResult(number int) bool { return number%3 == 0 } // other jobs are acknowledged in batches
+
+// usesFinish reports whether a job also leaves its result in the queue.
+func usesFinish(number int) bool { return hasResult(number) && number%9 != 0 }
 
 // recentJobs is how far back a producer goes to add a job with a key again.
 const recentJobs = 8
@@ -40,7 +44,7 @@ func (r *recipeRun) addJob(ctx context.Context, w *worker) error {
 	number := len(r.jobs) - 1 - w.random.IntN(recentJobs)
 	if number < 0 || !hasKey(number) {
 		number = len(r.jobs)
-		r.jobs = append(r.jobs, &job{})
+		r.jobs = append(r.jobs, &job{mustStore: r.mustStore()})
 	}
 	repeated := r.jobs[number].id != ""
 	r.mu.Unlock()
@@ -146,7 +150,14 @@ func (r *recipeRun) handle(ctx context.Context, d *recipes.Delivery, options rec
 	if !hasResult(number) {
 		return nil
 	}
-	if _, err = d.Ack(ctx, client.CreateOp(r.resultPath(number), nil)); errors.Is(err, client.ErrNodeExists) {
+	result := fmt.Append(nil, d.Attempt())
+	store := client.CreateOp(r.resultPath(number), result)
+	if usesFinish(number) {
+		_, err = d.Finish(ctx, result, resultsLast, store)
+	} else {
+		_, err = d.Ack(ctx, store)
+	}
+	if errors.Is(err, client.ErrNodeExists) {
 		return fmt.Errorf("F1: job %d was finished twice", number)
 	}
 	return err
@@ -174,14 +185,36 @@ func (r *recipeRun) checkJobs(ctx context.Context, w *worker) error {
 		if !finished {
 			return fmt.Errorf("F1: job %d (%s) was lost", number, j.id)
 		}
+		if usesFinish(number) {
+			if err := r.compareResults(ctx, w, number, j); err != nil {
+				return err
+			}
+		}
 		r.count("jobs finished")
 	}
 	return nil
 }
 
+// compareResults checks a job's result against the node that its acknowledgment has created.
+func (r *recipeRun) compareResults(ctx context.Context, w *worker, number int, j job) error {
+	node, err := w.session.client.Get(ctx, r.resultPath(number))
+	if err != nil {
+		return err
+	}
+	attempt, err := strconv.ParseInt(string(node.Data), 10, 64)
+	if err != nil {
+		return err
+	}
+	got, err := r.queue(w).Job(ctx, j.id)
+	if err != nil {
+		return err
+	}
+	return r.checkResult(got, attempt, string(node.Data), j.mustStore)
+}
+
 // pauseQueue checks that a new queue delivers its job only after it was resumed.
 func (r *recipeRun) pauseQueue(ctx context.Context, w *worker) error {
-	queue := recipes.NewQueue(w.session.client, fmt.Sprintf("%s/paused-%x", r.top, w.random.Uint64()))
+	queue := r.newQueue(w)
 	if err := queue.Pause(ctx); err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // Recipes uses queues and a semaphore until Operations steps were made or ctx is done, and checks
-// their rules F1 to F5. The feature level may rise during the run. Recipes returns how often each
+// their rules F1 to F10. The feature level may rise during the run. Recipes returns how often each
 // situation has occurred. Its error is a violation, or a failure that no fault explains.
 func Recipes(ctx context.Context, cfg Config) (situations map[string]int, _ error) {
 	r := &recipeRun{run: newRun(cfg.withDefaults()), situations: map[string]int{}}
@@ -41,7 +41,9 @@ func (r *recipeRun) all(ctx context.Context) error {
 	}
 	working, stop := context.WithCancel(ctx)
 	defer stop()
-	steps := []recipeStep{r.addJob, r.addJob, r.addJob, r.consumeBriefly, r.pauseQueue, r.holdPermit, r.useQuota}
+	steps := []recipeStep{
+		r.addJob, r.addJob, r.addJob, r.consumeBriefly, r.pauseQueue, r.holdPermit, r.useQuota, r.followJob, r.repeatKey, r.keepParent,
+	}
 	err := r.each(func(w *worker) error {
 		for working.Err() == nil && r.take(1) {
 			if _, err := r.attempt(working, w, steps[w.random.IntN(len(steps))]); err != nil {
@@ -59,7 +61,7 @@ func (r *recipeRun) all(ctx context.Context) error {
 	ending, cancel := r.afterwards(ctx)
 	defer cancel()
 	return errors.Join(r.complete(ending, r.host, r.drain, r.checkJobs), r.each(func(w *worker) error {
-		return r.complete(ending, w, r.useQuota, r.removeQuota)
+		return r.complete(ending, w, r.useQuota, r.removeQuota, r.followJob, r.repeatKey)
 	}))
 }
 
@@ -103,6 +105,31 @@ func (r *recipeRun) count(situation string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.situations[situation]++
+}
+
+// keepParent asks for a persistent node where a container was created as a missing parent.
+func (r *recipeRun) keepParent(ctx context.Context, w *worker) error {
+	c, raised := w.session.client, r.cfg.Raised()
+	parent := fmt.Sprintf("%s/parent-%x", r.top, w.random.Uint64())
+	for _, op := range []client.Op{
+		client.CreateOp(parent+"/child", nil, client.ContainerParents()), client.CreateOp(parent, nil, client.IfAbsent()), client.DeleteOp(parent + "/child"),
+	} {
+		if _, err := c.Multi(ctx, op); err != nil {
+			return err
+		}
+	}
+	pause(ctx, w.random, r.cfg.Think)
+	switch err := c.Delete(ctx, parent); {
+	case err == nil && raised:
+		r.count("parent kept")
+	case !errors.Is(err, client.ErrNoNode):
+		return err
+	case raised:
+		return fmt.Errorf("F10: %s was deleted after its last child", parent)
+	default:
+		r.count("parent deleted before the raise")
+	}
+	return nil
 }
 
 // permitsMax is the semaphore's limit. The workload never calls SetPermits, so the semaphore's node

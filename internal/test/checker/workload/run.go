@@ -59,6 +59,13 @@ type Config struct {
 	// Calm is called once, when all operations have been made and before the watches are awaited: the caller ends his faults
 	// in it. Default: nothing.
 	Calm func()
+
+	// Raised reports whether the cluster is known to be at feature level 17. Only [Recipes] calls it,
+	// and checks the rules of that level once it returns true. Default: always true.
+	Raised func() bool
+
+	// MayLackSpace lets [Recipes] accept that a job's progress or result was not stored.
+	MayLackSpace bool
 }
 
 func (cfg Config) withDefaults() Config {
@@ -69,6 +76,9 @@ func (cfg Config) withDefaults() Config {
 	cfg.Root = cmp.Or(cfg.Root, "/")
 	if cfg.Calm == nil {
 		cfg.Calm = func() {}
+	}
+	if cfg.Raised == nil {
+		cfg.Raised = func() bool { return true }
 	}
 	return cfg
 }
