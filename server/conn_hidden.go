@@ -3,8 +3,6 @@ package server
 import (
 	"maps"
 
-	"github.com/coxswain-io/coxswain/access"
-	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/internal/core/visible"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/wire"
@@ -13,12 +11,12 @@ import (
 // hiddenMax limits a connection's hidden changes, which Apply checks whenever a permission changes.
 const hiddenMax = 1000
 
-// A hiddenChange records that a watch may have missed an event because its user cannot read path.
+// A hiddenChange records that a watch may have missed an event because its node is unreadable.
 // If the permission returns, the watch must fire, or its lock would hang and its cache stay outdated.
 type hiddenChange struct {
 	id    wire.WatchID   // zero for a one-shot watch
 	event wire.EventType // what to send; a persistent watch gets a gap
-	path  string
+	path  string         // the watched node
 }
 
 // changeEvents maps each kind of one-shot watch to the event after which it is rearmed, if hidden.
@@ -29,30 +27,17 @@ var changeEvents = map[wire.WatchKind]wire.EventType{
 // hideEvent records that n was not sent. Like the other methods of conn in this file, it needs the
 // state lock and c.mu.
 func (c *conn) hideEvent(n *watch.Notification) {
-	e := &n.Event
-	if e.Watch == 0 {
+	if e := &n.Event; e.Watch == 0 {
 		c.withheld = append(c.withheld, *e)
 		c.hide(hiddenChange{event: e.Type, path: e.Path})
-		return
-	}
-	// The highest unreadable node stands for all changes below it.
-	var highest string
-	for path := e.Path; ; path = nodepath.Parent(path) {
-		if !c.mayRead(path) {
-			highest = path
-		}
-		if len(path) <= len(n.Root) {
-			break
-		}
-	}
-	if highest == n.Root || highest != "" && n.Options&wire.ReportHidden != 0 && !access.Reserved(highest) {
-		c.hide(hiddenChange{e.Watch, wire.EventGap, highest})
+	} else {
+		c.hideIfUnreadable(hiddenChange{e.Watch, wire.EventGap, n.Root})
 	}
 }
 
-// hideRestored records h for a restored watch if its node is unreadable, because the previous
-// connection may have hidden its events.
-func (c *conn) hideRestored(h hiddenChange) {
+// hideIfUnreadable records h if the watched node itself is unreadable. It is also called for each
+// restored watch, because the previous connection may have hidden its events.
+func (c *conn) hideIfUnreadable(h hiddenChange) {
 	if c.protocol.traits().redactsEvents && !c.mayRead(h.path) {
 		c.hide(h)
 	}
@@ -125,12 +110,13 @@ func (c *conn) reveal(h hiddenChange) {
 		return
 	}
 	delete(c.hidden, h)
+	st := c.replica.locked()
 	for kind, change := range changeEvents {
-		if h.event == change && !(connWatches{c}).Remove(kind, h.path) {
-			return // it has ended meanwhile
+		if h.event == change && (st.Tree().Get(h.path) == nil || !(connWatches{c}).Remove(kind, h.path)) {
+			return // the watch has ended, or is about to report the deletion
 		}
 	}
-	e := wire.Event{Type: h.event, Zxid: c.replica.locked().Zxid(), Path: h.path, Watch: h.id}
+	e := wire.Event{Type: h.event, Zxid: st.Zxid(), Path: h.path, Watch: h.id}
 	if h.id != 0 {
 		e.From, e.Path = e.Zxid-1, "/"
 	}

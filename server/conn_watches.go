@@ -116,10 +116,10 @@ func (w connWatches) CatchUp(since znode.Zxid, list watch.List, deliver func(wat
 	w.c.restoresByReading = false
 	resuming := w.resuming()
 	for _, path := range list.Data {
-		w.c.hideRestored(hiddenChange{event: wire.EventDataChanged, path: path})
+		w.c.hideIfUnreadable(hiddenChange{event: wire.EventDataChanged, path: path})
 	}
 	for _, path := range list.Child {
-		w.c.hideRestored(hiddenChange{event: wire.EventChildrenChanged, path: path})
+		w.c.hideIfUnreadable(hiddenChange{event: wire.EventChildrenChanged, path: path})
 	}
 	return w.restore(func(a watch.Adder[*conn]) error {
 		return a.CatchUp(w.c, since, list, w.lookupSince(since), func(_ *conn, n watch.Notification) {
@@ -159,7 +159,7 @@ func (w connWatches) Begin(specs []wire.WatchSpec) error {
 	specs = slices.Clone(specs)
 	for i, s := range specs {
 		if !s.FromNow {
-			w.c.hideRestored(hiddenChange{s.ID, wire.EventGap, s.Path})
+			w.c.hideIfUnreadable(hiddenChange{s.ID, wire.EventGap, s.Path})
 		}
 		if !s.FromNow && s.Since >= st.ResumeFloor(s.Path) {
 			specs[i].Since = quiet.Skip(s.Path, s.Mode == wire.Recursive, s.Since)
