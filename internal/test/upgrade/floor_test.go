@@ -21,6 +21,12 @@ import (
 // belowFloor is the release whose newest level is just below floorLevel.
 const belowFloor = releases.V010
 
+// afterBuild builds a release, which can take minutes, and only then starts a test's timeout.
+func afterBuild(t *testing.T, commit string, timeout time.Duration) (context.Context, context.CancelFunc) {
+	releasedServer(t, commit)
+	return context.WithTimeout(t.Context(), timeout)
+}
+
 // TestRollingUpgradeBelowFloorStops upgrades one server of a cluster that runs the latest release at
 // its lower level. It must exit while the others serve, and its remedy must work.
 func TestRollingUpgradeBelowFloorStops(t *testing.T) {
@@ -29,7 +35,7 @@ func TestRollingUpgradeBelowFloorStops(t *testing.T) {
 	program := buildProgram(t, releases.Latest, "load")
 	for _, held := range []bool{true, false} {
 		t.Run(fmt.Sprint("held=", held), func(t *testing.T) {
-			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+			ctx, cancel := afterBuild(t, belowFloor, 3*time.Minute)
 			defer cancel()
 			cluster := startAtLevel(ctx, t, belowFloor, 3, floorLevel-1)
 			replaceEach(ctx, t, cluster, old)
@@ -67,7 +73,7 @@ func TestRollingUpgradeBelowFloorStops(t *testing.T) {
 // TestColdUpgradeKeepsHoldBelowFloor finds no running peer, so only the stored hold can stop it.
 func TestColdUpgradeKeepsHoldBelowFloor(t *testing.T) {
 	old, current := releasedServer(t, releases.Latest), filepath.Join(today(t), "coxswain")
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := afterBuild(t, belowFloor, 2*time.Minute)
 	defer cancel()
 	cluster := startAtLevel(ctx, t, belowFloor, 1, floorLevel-1)
 	replaceEach(ctx, t, cluster, old)
@@ -83,14 +89,14 @@ func TestRefusalOfOpenClusterAllowsRollback(t *testing.T) {
 	exposed := filepath.Join(t.TempDir(), "coxswain")
 	script := "#!/bin/sh\nexec '%s/coxswain' \"$@\" --allow-anonymous=false --http-addr 0.0.0.0:0\n"
 	check(t, os.WriteFile(exposed, fmt.Appendf(nil, script, today(t)), 0o700))
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := afterBuild(t, belowFloor, 2*time.Minute)
 	defer cancel()
 	cluster := startAtLevel(ctx, t, belowFloor, 1, floorLevel-1)
 	cluster.Use(0, exposed)
 	check(t, errors.Join(cluster.Stop(0), cluster.Run(0)))
 	status, err := cluster.Ended(ctx, 0)
-	if log := cluster.LogTail(0); err != nil || status != 1 || !strings.Contains(log, "--allow-anonymous") {
-		t.Fatalf("got exit status %d (%v), want 1 and a remedy in\n%s", status, err, log)
+	if log := cluster.LogTail(0); err != nil || status != 2 || !strings.Contains(log, "--allow-anonymous") {
+		t.Fatalf("got exit status %d (%v), want 2 and a remedy in\n%s", status, err, log)
 	}
 	cluster.Use(0, releasedServer(t, belowFloor))
 	check(t, errors.Join(cluster.Run(0), cluster.WaitReady(ctx, 0)))
@@ -126,7 +132,7 @@ func TestRollingUpgradeFromOlderReleaseStops(t *testing.T) {
 func TestMirrorRefusesClusterBelowFloor(t *testing.T) {
 	programs := today(t)
 	cox := filepath.Join(programs, "cox")
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := afterBuild(t, belowFloor, 2*time.Minute)
 	defer cancel()
 	below, current := startAtLevel(ctx, t, belowFloor, 1, floorLevel-1), start(ctx, t, filepath.Join(programs, "coxswain"), 1)
 	replaceEach(ctx, t, below, releasedServer(t, releases.Latest))
