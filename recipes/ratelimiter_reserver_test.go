@@ -112,7 +112,7 @@ func TestRateLimiterIsFairBeyondHorizon(t *testing.T) {
 	onDistantServers(t, func(t *testing.T, d *distant) {
 		const processes, rounds, limit = 40, 5, 0.5
 		counts := d.compete(processes, func(c *client.Client) workStep {
-			// Empty the bucket, because whoever took its stored token would start a round ahead.
+			// Drain the initial burst so that no process starts a round ahead.
 			l := recipes.NewRateLimiter(c, "/r", limit, 1)
 			_, err := l.Allow(t.Context(), 1)
 			must(t, err)
