@@ -172,7 +172,7 @@ func TestNameOfAWriteTravelsAsText(t *testing.T) {
 			t.Errorf("%s prints %q", verb, got)
 		}
 		for _, err := range []error{&Error{write: &w}, &WaitError{Cause: context.Canceled, write: &w}} {
-			if got := fmt.Sprintf(verb, err); strings.Contains(got, "abab") || strings.Contains(got, "171 171") || strings.Contains(got, "0xab, 0xab") {
+			if got := fmt.Sprintf(verb, err); shows(got) {
 				t.Errorf("%s of an error prints %q", verb, got)
 			}
 		}

@@ -15,7 +15,8 @@ import (
 
 // shows reports whether a text has the password of sixteen bytes 0xab, or the text of a token with it.
 func shows(text string, tokens ...[]byte) bool {
-	for _, form := range []string{"abab", "ABAB", "171 171", "171,171", "0xab, 0xab", "\xab\xab", `\xab\xab`} {
+	hex := strings.Repeat("ab", 7) // longer than a 48-bit address, which fmt prints for a pointer
+	for _, form := range []string{hex, strings.ToUpper(hex), "171 171", "171,171", "0xab, 0xab", "\xab\xab", `\xab\xab`} {
 		if strings.Contains(text, form) {
 			return true
 		}
