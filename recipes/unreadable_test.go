@@ -209,6 +209,28 @@ func TestWatchersCatchUpWhenAPermissionReturns(t *testing.T) {
 	}
 }
 
+func TestDeletedNodeRevealsNoHiddenChange(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster, root := startWithRoot(t)
+		c, ctx := cluster.Client(t), within(t)
+		w, err := c.AddWatch(ctx, "/a", client.Recursive())
+		must(t, err)
+		defer w.Close()
+		for _, path := range []string{"/a", "/a/x"} {
+			must(t, errorOf(root.Multi(ctx, client.CreateOp(path, nil, client.WithACL(access.Creator())))))
+		}
+		must(t, errorOf(root.DeleteTree(ctx, "/a")))
+		must(t, admin.UsersOf(root).Put(ctx, "unrelated"))
+		must(t, errorOf(root.Multi(ctx, client.CreateOp("/a", nil))))
+		// The parent is readable, so the creation and the deletion of /a are one gap each.
+		for _, want := range []client.EventType{client.EventGap, client.EventGap, client.EventCreated} {
+			if e := <-w.C(); e.Type != want || e.Path != "/a" {
+				t.Fatalf("the watch reports %+v, want %v", e, want)
+			}
+		}
+	})
+}
+
 func TestUnrelatedPermissionRevealsNoHiddenChange(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster, root := startWithRoot(t)

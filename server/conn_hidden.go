@@ -3,6 +3,7 @@ package server
 import (
 	"maps"
 
+	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/internal/core/visible"
 	"github.com/coxswain-io/coxswain/internal/core/watch"
 	"github.com/coxswain-io/coxswain/wire"
@@ -109,10 +110,14 @@ func (c *conn) reveal(h hiddenChange) {
 	if !c.mayRead(h.path) && !(showsExistence && c.access().MayAsk(h.path)) {
 		return
 	}
-	delete(c.hidden, h)
 	st := c.replica.locked()
+	isAbsent := st.Tree().Get(h.path) == nil
+	if h.id != 0 && isAbsent && !c.access().AllowedThroughout(access.Read, h.path) {
+		return // an open cluster lets anyone read an absent node, which says nothing about its past
+	}
+	delete(c.hidden, h)
 	for kind, change := range changeEvents {
-		if h.event == change && (st.Tree().Get(h.path) == nil || !(connWatches{c}).Remove(kind, h.path)) {
+		if h.event == change && (isAbsent || !(connWatches{c}).Remove(kind, h.path)) {
 			return // the watch has ended, or is about to report the deletion
 		}
 	}
