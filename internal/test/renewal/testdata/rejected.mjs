@@ -1,11 +1,20 @@
 // @ts-check
-// Starts every long-running call, and prints its name and the error that ends it.
+// Starts every long-running call, and prints its name and the error that ends or stalls it.
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "coxswain";
 
 const [root = "", name = ""] = process.argv.slice(2);
-const client = new Client({ namespace: root.split("/").at(-1), warn: () => {} });
+const client = new Client({ namespace: root.split("/").at(-1), warn });
+
+/**
+ * Watches of configurations and instances log a rejection, and keep trying.
+ * @param {string} message
+ */
+function warn(message) {
+  const [, path, error] = /^cannot follow (\S+), and will keep trying: (\w+)Error/.exec(message) ?? [];
+  if (path) console.log(path, error);
+}
 
 /** @param {() => unknown} read */
 async function poll(read) {

@@ -1,4 +1,4 @@
-"""Starts every long-running call, and prints its name and the error that ends it."""
+"""Starts every long-running call, and prints its name and the error that ends or stalls it."""
 
 import logging
 import sys
@@ -9,7 +9,6 @@ from collections.abc import Callable
 import coxswain
 
 root, name = sys.argv[1:]
-logging.disable()
 client = coxswain.Client(namespace=root.rpartition("/")[2])
 
 
@@ -19,14 +18,27 @@ def poll(read: Callable[[], object]) -> None:
         time.sleep(0.5)
 
 
+def report(call: object, error: object) -> None:
+    sys.stdout.write(f"{call} {type(error).__name__}\n")
+    sys.stdout.flush()
+
+
 def run(call: str, work: Callable[[], object]) -> None:
     try:
         work()
     except coxswain.Error as e:
-        sys.stdout.write(f"{call} {type(e).__name__}\n")
-        sys.stdout.flush()
+        report(call, e)
 
 
+class Followers(logging.Handler):
+    """Watches of configurations and instances log a rejection, and keep trying."""
+
+    def emit(self, record: logging.LogRecord) -> None:
+        if record.msg.startswith("cannot follow") and isinstance(record.args, tuple):
+            report(*record.args)
+
+
+logging.getLogger().addHandler(Followers())
 cache = client.cache("/tick")
 calls: dict[str, Callable[[], object]] = {
     "get": lambda: poll(lambda: client.get("/tick")),
