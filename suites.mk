@@ -137,9 +137,9 @@ suite.planted-patch = -tags planted ./internal/test/planted -run TestPatchIsCaug
 ## measure three servers on loopback
 bench: build
 	@bin/coxbench --local 3 $(FLAGS)
-## compare with ZooKeeper and etcd in PEER_ROUNDS=5 of PEER_DURATION=5s; PEER_ROWS=set-64,mix selects rows
+## compare with ZooKeeper and etcd in PEER_ROUNDS=5 of PEER_DURATION=3s; PEER_ROWS=set-64,mix selects rows
 bench-peers: build peer-binaries
-	@bin/coxpeers --rounds $(or $(PEER_ROUNDS),5) --duration $(or $(PEER_DURATION),5s) \
+	@bin/coxpeers --rounds $(or $(PEER_ROUNDS),5) --duration $(or $(PEER_DURATION),3s) \
 		$(if $(PEER_ROWS),--only "$(PEER_ROWS)" --out bin/peers.md --json bin/peers-some.jsonl)
 BULLMQ = bullmq@6.9.14 ioredis@6.2.0
 ## compare each client with its peer's own; CELLS='asyncio/get,*/add' selects (needs zookeeper, redis-server and etcd-client)

@@ -53,7 +53,7 @@ func newApp(action cli.ActionFunc) *cli.App {
 		Description: "Rows: " + rowNames() + ".",
 		Flags: []cli.Flag{
 			&cli.IntFlag{Name: "rounds", Value: 5, Usage: "number of interleaved rounds; slow rows use fewer"},
-			&cli.DurationFlag{Name: "duration", Value: time.Second, Usage: "measurement time per workload"},
+			&cli.DurationFlag{Name: "duration", Value: 3 * time.Second, Usage: "measurement time per workload"},
 			&cli.DurationFlag{Name: "warmup", Value: 300 * time.Millisecond, Usage: "warm-up time per workload"},
 			&cli.StringFlag{Name: "only", Usage: "measure only the rows `ROW,…`; a prefix selects all matching rows"},
 			&cli.StringFlag{Name: "systems", Usage: "measure only the systems `NAME,…`: " + strings.Join(systemNames, ", ")},

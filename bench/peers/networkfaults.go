@@ -43,7 +43,7 @@ func networkFaultGroups() []group {
 			bars = append(bars, withoutGoal(named("until it succeeds", "large_write_s", "s", 1)))
 		}
 		return group{servers: servers, rows: []row{
-			{name: "network-" + name, title: title, fault: &fault, rounds: 5, takes: 2 * faultLasts, bars: bars},
+			{name: "network-" + name, title: title, fault: &fault, rounds: 3, takes: 2 * faultLasts, bars: bars},
 		}}
 	}
 	return []group{

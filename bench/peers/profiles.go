@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,8 +21,8 @@ const (
 	farRTT     = 80 * time.Millisecond
 	largeBytes = 100_000
 
-	// Profiles run longer than loopback rows, because they complete far fewer requests.
-	openLoopStretch, closedLoopStretch, warmupStretch = 3, 2, 3
+	// Profiles warm up for longer than loopback rows, because they complete far fewer requests.
+	warmupStretch = 3
 
 	// followerGoal is the time of a small write at a distant follower, relative to a peer's.
 	followerGoal = 0.6
@@ -42,20 +43,23 @@ func (p profile) floor(workload string) float64 {
 	return least.Seconds() * 1000
 }
 
-func profileRows() (rows []row) {
-	for _, rtt := range []time.Duration{zoneRTT, 20 * time.Millisecond, farRTT} {
-		for _, fsync := range []time.Duration{time.Millisecond, 5 * time.Millisecond} {
-			p := profile{rtt, fsync}
-			rows = append(rows, p.openLoop(valueBytes, 50, "set", "get"), p.openLoop(largeBytes, 10, "set"), p.closedLoop(valueBytes))
-			if rtt == farRTT { // on shorter links, forwarding the packets would be the bottleneck
-				rows = append(rows, p.closedLoop(largeBytes))
-			}
-			if rtt != zoneRTT && fsync == time.Millisecond {
-				rows = append(rows, p.atFollower()...)
-			}
-		}
-	}
-	return rows
+// profileRows omits the combinations whose results repeat those of their neighbours. Large closed
+// loops need the longest links, because forwarding the packets would otherwise be the bottleneck.
+func profileRows() []row {
+	const fast, slow, nearRTT = time.Millisecond, 5 * time.Millisecond, 20 * time.Millisecond
+	small := func(p profile) row { return p.openLoop(valueBytes, 50, "set", "get") }
+	large := func(p profile) row { return p.openLoop(largeBytes, 10, "set") }
+	zone, slowZone := profile{zoneRTT, fast}, profile{zoneRTT, slow}
+	near, slowNear := profile{nearRTT, fast}, profile{nearRTT, slow}
+	far, slowFar := profile{farRTT, fast}, profile{farRTT, slow}
+	return slices.Concat(
+		[]row{small(zone), large(zone), zone.closedLoop(valueBytes)},
+		[]row{small(slowZone), large(slowZone), slowZone.closedLoop(valueBytes)},
+		[]row{small(near), large(near), large(slowNear)},
+		[]row{small(far), large(far), far.closedLoop(valueBytes), far.closedLoop(largeBytes)},
+		far.atFollower(),
+		[]row{large(slowFar), slowFar.closedLoop(largeBytes)},
+	)
 }
 
 func (p profile) row(loop string, size int) row {
@@ -141,7 +145,7 @@ func (c *comparison) measureProfile(ctx context.Context, cluster load.Cluster, r
 		}
 		return result, err
 	}
-	closedLoop := load.Plan{Workload: r.workload, Clients: r.clients, Callers: 1, Duration: closedLoopStretch * c.duration}
+	closedLoop := load.Plan{Workload: r.workload, Clients: r.clients, Callers: 1, Duration: c.duration}
 	if r.place == onFollower {
 		return run(1, 1, closedLoop)
 	}
@@ -158,7 +162,7 @@ func (c *comparison) measureProfile(ctx context.Context, cluster load.Cluster, r
 		}
 		running.Go(func() {
 			result, failure := run(offset, count, load.Plan{
-				Workload: workload, Clients: 8 * count, Callers: 4, Rate: r.rate * float64(count), Poisson: true, Duration: openLoopStretch * c.duration,
+				Workload: workload, Clients: 8 * count, Callers: 4, Rate: r.rate * float64(count), Poisson: true, Duration: c.duration,
 			})
 			mu.Lock()
 			defer mu.Unlock()
@@ -175,8 +179,8 @@ Servers run in network namespaces with delayed IP packets, and keep their data i
 added to each fsync. Clients have no delay to their server. Every server receives Poisson arrivals:
 50 writes and 50 linearizable reads per second of 100 B, or 10 writes of 100 KB. The 64 writers are
 a closed loop, spread over all servers. A single client is a closed loop on an otherwise idle cluster,
-and is compared with the service whose protocol it uses, or else with ZooKeeper. Open loops are measured for %[1]d × %[2]s and closed loops for
-%d × %[2]s, in %[4]d interleaved rounds after warm-up.
+and is compared with the service whose protocol it uses, or else with ZooKeeper. Each row is measured for %s
+in %d interleaved rounds, after a warm-up.
 
 Times are p50 / p99 in ms, as medians of the rounds. The ratio is the median of coxswain's figure
 divided by the better peer's in the same round; for reads it is the p50 divided by the floor. The
@@ -187,7 +191,7 @@ floor counts one round trip, and one fsync for a write. ZooKeeper's read is sync
 `
 
 func profileReport(j *journal) string {
-	introduction := fmt.Sprintf(profileMethod, openLoopStretch, j.setting.Duration, closedLoopStretch, j.setting.Rounds)
+	introduction := fmt.Sprintf(profileMethod, j.setting.Duration, j.setting.Rounds)
 	return section(j, "Zones and regions", introduction, row.injected, profileLines)
 }
 

@@ -13,10 +13,7 @@ import (
 	"github.com/coxswain-io/coxswain/recipes"
 )
 
-const (
-	farRecipeStretch = 4
-	jobsPerWorker    = 4
-)
+const jobsPerWorker = 4
 
 // A recipe is the measurement of a recipe row. Contend.java knows Curator's version by its name.
 type recipe struct {
@@ -37,10 +34,7 @@ func newRecipePath() string { return "/recipe-" + rand.Text() }
 
 func (c *comparison) measureRecipe(ctx context.Context, cluster load.Cluster, r row) (result load.Result, err error) {
 	defer func() { result.Target = cluster.Name() }()
-	warmup, duration := warmupStretch*c.warmup, closedLoopStretch*c.duration
-	if r.profile.rtt == farRTT {
-		duration = farRecipeStretch * c.duration
-	}
+	warmup, duration := warmupStretch*c.warmup, c.duration
 	if z, ok := cluster.(*zooKeeper); ok {
 		return z.contend(ctx, r.recipe, warmup, duration)
 	}

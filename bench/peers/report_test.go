@@ -27,7 +27,7 @@ func fixed() *journal {
 			keep("set-1-leader", load.Result{PerSecond: 1000 * scale, P50: 0.5, P99: 1.5, ServerCPUMicros: 100})
 			keep("set-64", load.Result{PerSecond: 30000 * scale, P50: 2, P99: 9, ServerCPUMicros: 10 / scale, Errors: int64(i)})
 			keep("zone-2-fsync5-closed-small", load.Result{PerSecond: 2000 * scale})
-			keep("region-80-fsync5-open-small", load.Result{Figures: map[string]float64{
+			keep("region-80-fsync1-open-small", load.Result{Figures: map[string]float64{
 				"set_follower_p50_ms": 340 / scale, "set_follower_p99_ms": 400 / scale, "get_leader_p50_ms": 88,
 			}})
 			keep("fanout-10", load.Result{P50: 1.5 / scale})

@@ -51,7 +51,7 @@ func stallGroups() (all []group) {
 	for i := range stalls {
 		s, rounds := &stalls[i], 1
 		if s.name == "backup" || s.name == "catch-up" { // their pauses depend most on competition for cores
-			rounds = 5
+			rounds = 3
 		}
 		for _, size := range []int{s.size, 10 * s.size} {
 			all = append(all, group{servers: 3, rows: []row{{
