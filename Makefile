@@ -177,7 +177,9 @@ RACE_TEST = GORACE=atexit_sleep_ms=0 $(RACE_GO) test $(RACE) -vet=off
 race:
 	@# The parallel tests of recipes use every core, so other packages would only eat into its timeout.
 	$(RACE_TEST) -timeout 40m ./recipes
-	@$(RACE_TEST) -p 4 -timeout 40m $(filter-out $(CORE) ./recipes,$(IN_PROCESS))
+	@# The shell's tests have real deadlines, and their servers share one process.
+	$(RACE_TEST) -timeout 40m ./cmd/cox
+	@$(RACE_TEST) -p 4 -timeout 40m $(filter-out $(CORE) ./recipes ./cmd/cox,$(IN_PROCESS))
 	SLOW=1 $(RACE_TEST) -p 3 -short $(CORE)
 	$(RACE_GO) build $(RACE) -o bin/race/ ./cmd/coxswain
 	$(BUILD) -o bin/race/ ./cmd/cox
