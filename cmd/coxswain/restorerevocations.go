@@ -30,7 +30,7 @@ func keepRevocations(c *cli.Context, st *state.State, old *replacedData) ([]stri
 	}
 	revoke, revive := list("revoke"), list("revive")
 	revokeAll, reviveAll := slices.Contains(revoke, allRights), slices.Contains(revive, allRights)
-	unknown := !old.followsBackup && st.Access().HasUsers() && len(revoke)+len(revive) == 0
+	unknown := !old.followsBackup && st.Access().HasUsers() && len(revoke) == 0
 	revoke = slices.DeleteFunc(revoke, func(name string) bool { return name == allRights })
 	switch {
 	case revokeAll && reviveAll, slices.ContainsFunc(revoke, func(name string) bool { return slices.Contains(revive, name) }):

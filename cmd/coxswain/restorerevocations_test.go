@@ -138,6 +138,7 @@ func TestRestoreKeepsRevocations(t *testing.T) {
 	other, _ := stoppedWithBackup(t)
 	for _, dir := range []string{t.TempDir(), other} {
 		expectProgram(t, 1, "--replace --revive all", "restore", early, "--replace", "--data-dir", dir)
+		expectProgram(t, 1, "cannot tell which", "restore", early, "--replace", "--data-dir", dir, "--revive", "user gone")
 		expectProgram(t, 0, "", "restore", early, "--replace", "--data-dir", dir, "--revive", "all")
 	}
 }
