@@ -1,6 +1,7 @@
 package servicecmd
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -27,7 +28,7 @@ var (
 
 func ConfigVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:            parse.Syntax{Name: "config"},
+		Name:              "config",
 		TimeoutPerRequest: true, Group: "Coordination",
 		Summary: "manage versioned JSON configuration",
 		Details: `A relative NAME is resolved under /config.
@@ -37,17 +38,13 @@ func ConfigVerb() *command.Verb {
   config history limits
   config rollback limits 7`,
 		Subcommands: []*command.Verb{{
-			Syntax: parse.Syntax{
-				Name: "get", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-				Options: []parse.Option{parse.Setting("v", "version", "VERSION", "read this version instead of the latest")},
-			},
+			Name: "get", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+			Options: []parse.Option{parse.Setting("v", "version", "VERSION", "read this version instead of the latest")},
 			Summary: "print the value",
 			Run:     holdcmd.Under(layout.ConfigRoot, configGet), ReadOnly: command.Always,
 		}, {
-			Syntax: parse.Syntax{
-				Name: "set", Args: "NAME [VALUE]", ArgsMin: 1, ArgsMax: 2, Paths: 1,
-				Options: []parse.Option{commentOption, ifZxidOption, schemaOption, parse.DataFile},
-			},
+			Name: "set", Args: "NAME [VALUE]", ArgsMin: 1, ArgsMax: 2, Paths: 1,
+			Options: []parse.Option{commentOption, ifZxidOption, schemaOption, parse.DataFile},
 			Summary: "store a JSON value as a new version",
 			Details: `The last 50 versions are retained. Use - as VALUE to read standard input.
 If the configuration has a schema, a value that does not match it is rejected.
@@ -56,36 +53,30 @@ If the configuration has a schema, a value that does not match it is rejected.
   cox config set limits '{"rate": 100}' --schema limits.schema.json`,
 			Run: holdcmd.Under(layout.ConfigRoot, configSet),
 		}, {
-			Syntax:  parse.Syntax{Name: "schema", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Name: "schema", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 			Summary: "print the JSON Schema",
 			Run:     holdcmd.Under(layout.ConfigRoot, configSchema), ReadOnly: command.Always,
 		}, {
-			Syntax: parse.Syntax{
-				Name: "history", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-				Options: []parse.Option{parse.Users},
-			},
+			Name: "history", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+			Options: []parse.Option{parse.Users},
 			Summary: "list the versions, newest first",
 			Run:     holdcmd.Under(layout.ConfigRoot, configHistory), ReadOnly: command.Always,
 		}, {
-			Syntax: parse.Syntax{
-				Name: "rollback", Args: "NAME VERSION", ArgsMin: 2, ArgsMax: 2, Paths: 1,
-				Options: []parse.Option{commentOption, ifZxidOption},
-			},
+			Name: "rollback", Args: "NAME VERSION", ArgsMin: 2, ArgsMax: 2, Paths: 1,
+			Options: []parse.Option{commentOption, ifZxidOption},
 			Summary: "save an earlier value as a new version",
 			Run:     holdcmd.Under(layout.ConfigRoot, configRollback),
 		}, {
-			Syntax:  parse.Syntax{Name: "watch", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Name: "watch", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 			Summary: "print the current value, and every update until Ctrl-C",
 			Run:     holdcmd.Under(layout.ConfigRoot, configWatch),
 		}, {
-			Syntax:  parse.Syntax{Name: "list", Args: "[NAME]", ArgsMax: 1, Paths: 1},
+			Name: "list", Args: "[NAME]", ArgsMax: 1, Paths: 1,
 			Summary: "list the configurations under /config, or under NAME",
 			Run:     holdcmd.Under(layout.ConfigRoot, configList), ReadOnly: command.Always,
 		}, {
-			Syntax: parse.Syntax{
-				Name: "delete", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-				Options: []parse.Option{ifZxidOption},
-			},
+			Name: "delete", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+			Options: []parse.Option{ifZxidOption},
 			Summary: "remove a value, its history and its schema",
 			Details: `Nested configurations stay: deleting pay does not affect pay/limits.`,
 			Run:     holdcmd.Under(layout.ConfigRoot, configDelete),
@@ -155,13 +146,18 @@ func configOptions(c *command.Call) (options []recipes.ConfigSetOption, _ error)
 	return options, nil
 }
 
-// openConfig returns the config at a path. Its values may be any JSON.
-func openConfig(c *command.Call, path string) (*recipes.Config[json.RawMessage], *client.Client, error) {
+// A jsonConfig is a configuration whose values may be any JSON.
+type jsonConfig = recipes.Config[json.RawMessage]
+
+// withConfig calls use with the context of one request and the configuration at path.
+func withConfig(c *command.Call, path string, use func(context.Context, *jsonConfig) error) error {
 	cl, err := c.Client()
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	return recipes.NewConfig[json.RawMessage](cl, path), cl, nil
+	ctx, cancel := c.RequestContext()
+	defer cancel()
+	return use(ctx, recipes.NewConfig[json.RawMessage](cl, path))
 }
 
 func configGet(c *command.Call, path string) error {
@@ -174,22 +170,18 @@ func configGet(c *command.Call, path string) error {
 	if !chosen && c.Has("version") {
 		return c.Misuse("-v takes a version from config history; omit it for the latest")
 	}
-	config, _, err := openConfig(c, path)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := c.RequestContext()
-	defer cancel()
-	var v recipes.Versioned[json.RawMessage]
-	if chosen {
-		v, err = config.At(ctx, version)
-	} else {
-		v, err = config.Get(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	return c.Print(newConfigRecord(path, "get", v))
+	return withConfig(c, path, func(ctx context.Context, config *jsonConfig) error {
+		var v recipes.Versioned[json.RawMessage]
+		if chosen {
+			v, err = config.At(ctx, version)
+		} else {
+			v, err = config.Get(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		return c.Print(newConfigRecord(path, "get", v))
+	})
 }
 
 func configSet(c *command.Call, path string) error {
@@ -215,17 +207,13 @@ func configSet(c *command.Call, path string) error {
 		}
 		options = append(options, recipes.WithSchema(schema))
 	}
-	config, _, err := openConfig(c, path)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := c.RequestContext()
-	defer cancel()
-	v, err := config.Set(ctx, value, options...)
-	if err != nil {
-		return err
-	}
-	return c.Print(newConfigRecord(path, "set", v))
+	return withConfig(c, path, func(ctx context.Context, config *jsonConfig) error {
+		v, err := config.Set(ctx, value, options...)
+		if err != nil {
+			return err
+		}
+		return c.Print(newConfigRecord(path, "set", v))
+	})
 }
 
 // readSchema returns the JSON in the file that --schema names. An empty file is an error, so that a
@@ -258,40 +246,32 @@ type ConfigSchemaRecord struct {
 func (r *ConfigSchemaRecord) PrintText(o *render.Output) { o.Printf("%s\n", string(r.Schema)) }
 
 func configSchema(c *command.Call, path string) error {
-	config, _, err := openConfig(c, path)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := c.RequestContext()
-	defer cancel()
-	switch schema, err := config.Schema(ctx); {
-	case err != nil:
-		return err
-	case schema == nil:
-		return fmt.Errorf("%w: %s has no schema; add one with config set --schema", client.ErrNoNode, path)
-	case !json.Valid(schema):
-		return fmt.Errorf("%w: the schema of %s is not JSON; replace it with config set --schema", recipes.ErrInvalid, path)
-	default:
-		return c.Print(&ConfigSchemaRecord{path, schema})
-	}
+	return withConfig(c, path, func(ctx context.Context, config *jsonConfig) error {
+		switch schema, err := config.Schema(ctx); {
+		case err != nil:
+			return err
+		case schema == nil:
+			return fmt.Errorf("%w: %s has no schema; add one with config set --schema", client.ErrNoNode, path)
+		case !json.Valid(schema):
+			return fmt.Errorf("%w: the schema of %s is not JSON; replace it with config set --schema", recipes.ErrInvalid, path)
+		default:
+			return c.Print(&ConfigSchemaRecord{path, schema})
+		}
+	})
 }
 
 func configHistory(c *command.Call, path string) error {
-	config, _, err := openConfig(c, path)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := c.RequestContext()
-	defer cancel()
-	versions, err := config.History(ctx)
-	if err != nil {
-		return err
-	}
-	r := &ConfigHistoryRecord{path, []*ConfigRecord{}, c.Out.Terminal || c.Has(parse.Users.Long)}
-	for _, v := range versions {
-		r.Versions = append(r.Versions, newConfigRecord(path, "history", v))
-	}
-	return c.Print(r)
+	return withConfig(c, path, func(ctx context.Context, config *jsonConfig) error {
+		versions, err := config.History(ctx)
+		if err != nil {
+			return err
+		}
+		r := &ConfigHistoryRecord{path, []*ConfigRecord{}, c.Out.Terminal || c.Has(parse.Users.Long)}
+		for _, v := range versions {
+			r.Versions = append(r.Versions, newConfigRecord(path, "history", v))
+		}
+		return c.Print(r)
+	})
 }
 
 func configRollback(c *command.Call, path string) error {
@@ -303,17 +283,13 @@ func configRollback(c *command.Call, path string) error {
 	if err != nil || version < 1 {
 		return c.Misuse("config rollback takes the number of a version, as history lists them, not %q", c.Arg(1))
 	}
-	config, _, err := openConfig(c, path)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := c.RequestContext()
-	defer cancel()
-	v, err := config.Rollback(ctx, version, options...)
-	if err != nil {
-		return err
-	}
-	return c.Print(newConfigRecord(path, "rollback", v))
+	return withConfig(c, path, func(ctx context.Context, config *jsonConfig) error {
+		v, err := config.Rollback(ctx, version, options...)
+		if err != nil {
+			return err
+		}
+		return c.Print(newConfigRecord(path, "rollback", v))
+	})
 }
 
 func configDelete(c *command.Call, path string) error {
@@ -321,26 +297,22 @@ func configDelete(c *command.Call, path string) error {
 	if err != nil {
 		return err
 	}
-	config, _, err := openConfig(c, path)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := c.RequestContext()
-	defer cancel()
-	if err := config.Delete(ctx, options...); err != nil {
-		return err
-	}
-	return c.Print(&render.DeletedRecord{Path: path})
+	return withConfig(c, path, func(ctx context.Context, config *jsonConfig) error {
+		if err := config.Delete(ctx, options...); err != nil {
+			return err
+		}
+		return c.Print(&render.DeletedRecord{Path: path})
+	})
 }
 
 func configWatch(c *command.Call, path string) error {
 	c.RenewSession()
-	config, cl, err := openConfig(c, path)
+	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := c.RequestContext()
-	w, err := config.Watch(ctx)
+	w, err := recipes.NewConfig[json.RawMessage](cl, path).Watch(ctx)
 	cancel()
 	if err != nil {
 		return err
