@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/verbs"
 	"github.com/coxswain-io/coxswain/server/servertest"
 )
@@ -114,7 +113,7 @@ func alive(pid int) bool {
 // coxWith runs a script in this process, in which the command "test" calls run.
 func coxWith(ctx context.Context, cluster *servertest.Cluster, run func(*command.Call) error, script string, options ...string) (status int, stdout, stderr string) {
 	var out, errs strings.Builder
-	verbs := append(verbs.All(), &command.Verb{Syntax: parse.Syntax{Name: "test"}, TimeoutPerRequest: true, Run: run})
+	verbs := append(verbs.All(), &command.Verb{Name: "test", TimeoutPerRequest: true, Run: run})
 	args := append([]string{"cox", "-s", strings.Join(cluster.Addrs(), ",")}, options...)
 	status = command.Main(ctx, verbs, args, strings.NewReader(script), &out, &errs)
 	return status, out.String(), errs.String()

@@ -4,32 +4,31 @@ import (
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/mirrorcmd"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
 func AccessVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:            parse.Syntax{Name: "access"},
+		Name:              "access",
 		TimeoutPerRequest: true, Group: "Access",
 		Summary: "require logins, allow anonymous access, or copy users and quotas",
 		Details: `A change of the mode takes effect immediately. Run whoami to see the current mode.
 
   access required`,
 		Subcommands: []*command.Verb{{
-			Syntax:  parse.Syntax{Name: "required"},
+			Name:    "required",
 			Summary: "require logins",
 			Details: `New anonymous clients are rejected, and connected ones lose all permissions. Users then have only
 the permissions that roles and ACLs grant. A new cluster with a super user starts in this mode.`,
 			Run: func(c *command.Call) error { return requireLogins(c, true) },
 		}, {
-			Syntax:  parse.Syntax{Name: "open"},
+			Name:    "open",
 			Summary: "allow anonymous access",
 			Details: `In an open cluster, every client can use the nodes that have no ACL, so servers that listen beyond
 loopback need --allow-anonymous.`,
 			Run: func(c *command.Call) error { return requireLogins(c, false) },
 		}, {
-			Syntax:  parse.Syntax{Name: "copy", Args: "--from ADDRESSES", Options: mirrorcmd.AccessCopyOptions},
+			Name: "copy", Args: "--from ADDRESSES", Options: mirrorcmd.AccessCopyOptions,
 			Summary: "give a standby the users, roles, quotas and namespaces of its source",
 			Details: `Also requires logins if the source does. It needs an administrator in both clusters, and can be
 repeated while a mirror runs. It never opens the cluster or changes the user who runs it.
@@ -37,7 +36,7 @@ repeated while a mirror runs. It never opens the cluster or changes the user who
   cox -s standby:7181 --user root access copy --from a:7181 --from-user root`,
 			Run: mirrorcmd.CopyAccess,
 		}, {
-			Syntax:  parse.Syntax{Name: "dns", Args: "[on|off]", ArgsMax: 1},
+			Name: "dns", Args: "[on|off]", ArgsMax: 1,
 			Summary: "show or set which services DNS publishes",
 			Details: `The DNS port needs no login. on and off set whether it answers for the services outside namespaces.
 By default, they are published only while the cluster is open.`,

@@ -3,20 +3,19 @@ package accesscmd
 import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
 func ACLVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:  parse.Syntax{Name: "acl"},
+		Name:    "acl",
 		Group:   "Access",
 		Summary: "check a user's permissions and explain the result",
 		Details: `getAcl prints a node's ACL, and setAcl changes it.
 
   acl check write /app`,
 		Subcommands: []*command.Verb{{
-			Syntax:  parse.Syntax{Name: "check", Args: "[USER] VERB PATH", ArgsMax: 3},
+			Name: "check", Args: "[USER] VERB PATH", ArgsMax: 3,
 			Summary: "report whether a user has a permission, and why",
 			Details: `VERB is read, write, create or delete (children of PATH), admin (change the ACL), or all. USER
 defaults to you; only administrators can check other users. Exits with status 1 if a permission is

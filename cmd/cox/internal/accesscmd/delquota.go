@@ -7,14 +7,12 @@ import (
 
 func DelQuotaVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "delquota", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-			Options: []parse.Option{
-				parse.Flag("n", "soft-nodes", "remove the soft node limit"),
-				parse.Flag("b", "soft-bytes", "remove the soft byte limit"),
-				parse.Flag("N", "hard-nodes", "remove the hard node limit"),
-				parse.Flag("B", "hard-bytes", "remove the hard byte limit"),
-			},
+		Name: "delquota", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+		Options: []parse.Option{
+			parse.Flag("n", "soft-nodes", "remove the soft node limit"),
+			parse.Flag("b", "soft-bytes", "remove the soft byte limit"),
+			parse.Flag("N", "hard-nodes", "remove the hard node limit"),
+			parse.Flag("B", "hard-bytes", "remove the hard byte limit"),
 		},
 		Group:   "Quotas",
 		Summary: "remove a path's quota",

@@ -12,10 +12,8 @@ import (
 
 func GetACLVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "getAcl", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-			Options: slices.Concat([]parse.Option{parse.Stat}, parse.Freshness),
-		},
+		Name: "getAcl", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+		Options: slices.Concat([]parse.Option{parse.Stat}, parse.Freshness),
 		Group:   "Access",
 		Summary: "print a node's access control list (ACL)",
 		Details: `Prints one entry per line, or "none". Access to a node without an ACL is governed by roles, and is

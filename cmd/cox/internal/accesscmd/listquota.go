@@ -8,7 +8,6 @@ import (
 	"github.com/coxswain-io/coxswain/client"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/base/nodepath"
 	"github.com/coxswain-io/coxswain/wire"
@@ -17,7 +16,7 @@ import (
 
 func ListQuotaVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:  parse.Syntax{Name: "listquota", Args: "[PATH]", ArgsMax: 1, Paths: 1},
+		Name: "listquota", Args: "[PATH]", ArgsMax: 1, Paths: 1,
 		Group:   "Quotas",
 		Summary: "show quota limits and usage for a path",
 		Details: `Lists the quotas on PATH and its ancestors; a write must satisfy all of them. Without PATH,

@@ -29,7 +29,7 @@ var namespaceLimits = []parse.Option{
 
 func NamespaceVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:        parse.Syntax{Name: "namespace"},
+		Name:          "namespace",
 		ChangesAccess: true, Group: "Access",
 		Summary: "give a team its own subtree, roles and limits",
 		Details: `All subcommands but list require administrator rights.
@@ -38,21 +38,21 @@ func NamespaceVerb() *command.Verb {
   user add alice pay
   cox --user alice --namespace pay lock deploy -- ./deploy`,
 		Subcommands: []*command.Verb{{
-			Syntax:  parse.Syntax{Name: "create", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Options: namespaceLimits},
+			Name: "create", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Options: namespaceLimits,
 			Summary: "create a namespace",
 			Details: `Sets up /namespaces/NAME, its quota, and the roles NAME (full access) and NAME.read in one
 transaction.`,
 			Run: createNamespace,
 		}, {
-			Syntax:  parse.Syntax{Name: "set", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Options: namespaceLimits},
+			Name: "set", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Options: namespaceLimits,
 			Summary: "change the given limits",
 			Run:     setNamespace,
 		}, {
-			Syntax:  parse.Syntax{Name: "list", Args: "[NAME]", ArgsMax: 1},
+			Name: "list", Args: "[NAME]", ArgsMax: 1,
 			Summary: "list the namespaces that you may read, with their usage",
 			Run:     listNamespaces, ReadOnly: command.Always,
 		}, {
-			Syntax:  parse.Syntax{Name: "delete", Args: "NAME", ArgsMin: 1, ArgsMax: 1},
+			Name: "delete", Args: "NAME", ArgsMin: 1, ArgsMax: 1,
 			Summary: "delete a namespace that has no nodes or members",
 			Run:     deleteNamespace,
 		}},

@@ -10,13 +10,12 @@ import (
 	"github.com/coxswain-io/coxswain/access"
 	"github.com/coxswain-io/coxswain/client/admin"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
 func RoleVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:        parse.Syntax{Name: "role"},
+		Name:          "role",
 		ChangesAccess: true, Group: "Access",
 		Summary: "manage roles and their permissions",
 		Details: `The built-in admin role has every permission.
@@ -27,7 +26,7 @@ changed. A path in the server address applies too; list prints paths outside it 
   role set readers r /app
   role list`,
 		Subcommands: []*command.Verb{{
-			Syntax:  parse.Syntax{Name: "set", Args: "NAME PERMISSIONS PATH [KEYS] …", ArgsMin: 3, ArgsMax: -1},
+			Name: "set", Args: "NAME PERMISSIONS PATH [KEYS] …", ArgsMin: 3, ArgsMax: -1,
 			Summary: "create a role or replace its grants",
 			Details: `PERMISSIONS is any combination of cdrwa (see help setAcl), or "all". A grant covers the subtree at
 PATH, in which * matches one path component.
@@ -40,11 +39,11 @@ for a space, %25 for a percent sign, and so on. A client that writes keys needs 
   role set patroni cdrw /etcd prefix=/service/`,
 			Run: setRole,
 		}, {
-			Syntax:  parse.Syntax{Name: "delete", Args: "NAME", ArgsMin: 1, ArgsMax: 1},
+			Name: "delete", Args: "NAME", ArgsMin: 1, ArgsMax: 1,
 			Summary: "delete a role",
 			Run:     deleteRole,
 		}, {
-			Syntax:  parse.Syntax{Name: "list"},
+			Name:    "list",
 			Summary: "list the roles with their grants",
 			Run:     listRoles, ReadOnly: command.Always,
 		}},

@@ -15,14 +15,12 @@ import (
 
 func SetACLVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "setAcl", Args: "PATH ACL", ArgsMin: 2, ArgsMax: 2, Paths: 1, Trailing: "version",
-			Options: []parse.Option{
-				parse.Stat,
-				parse.Flag("R", "recursive", "apply to the whole subtree, in batches of 1000"),
-				parse.Setting("v", "version", "VERSION", "only if the ACL version (aversion in the stat) matches"),
-				bulk.SkipUnreadableOption,
-			},
+		Name: "setAcl", Args: "PATH ACL", ArgsMin: 2, ArgsMax: 2, Paths: 1, Trailing: "version",
+		Options: []parse.Option{
+			parse.Stat,
+			parse.Flag("R", "recursive", "apply to the whole subtree, in batches of 1000"),
+			parse.Setting("v", "version", "VERSION", "only if the ACL version (aversion in the stat) matches"),
+			bulk.SkipUnreadableOption,
 		},
 		TimeoutPerRequest: true, Group: "Access",
 		Summary: "replace a node's ACL",

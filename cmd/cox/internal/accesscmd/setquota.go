@@ -12,14 +12,12 @@ import (
 
 func SetQuotaVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "setquota", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-			Options: []parse.Option{
-				parse.Setting("n", "soft-nodes", "NODES", "soft limit on the node count"),
-				parse.Setting("b", "soft-bytes", "BYTES", "soft limit on the data size, such as 5000 or 64MiB"),
-				parse.Setting("N", "hard-nodes", "NODES", "hard limit on the node count"),
-				parse.Setting("B", "hard-bytes", "BYTES", "hard limit on the data size"),
-			},
+		Name: "setquota", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+		Options: []parse.Option{
+			parse.Setting("n", "soft-nodes", "NODES", "soft limit on the node count"),
+			parse.Setting("b", "soft-bytes", "BYTES", "soft limit on the data size, such as 5000 or 64MiB"),
+			parse.Setting("N", "hard-nodes", "NODES", "hard limit on the node count"),
+			parse.Setting("B", "hard-bytes", "BYTES", "hard limit on the data size"),
 		},
 		Group:   "Quotas",
 		Summary: "limit a subtree's node count and data size",

@@ -24,7 +24,7 @@ var (
 
 func UserVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:            parse.Syntax{Name: "user"},
+		Name:              "user",
 		TimeoutPerRequest: true, ChangesAccess: true, Group: "Access",
 		Summary: "manage users, passwords, tokens and role assignments",
 		Details: `A client certificate authenticates the user in its common name. New passwords are hashed locally
@@ -35,36 +35,30 @@ subcommands but rotate need administrator rights.
   user role bob readers operators
   user token ci --name builds --output ci.token`,
 		Subcommands: []*command.Verb{{
-			Syntax: parse.Syntax{
-				Name: "add", Args: "NAME [ROLE]…", ArgsMin: 1, ArgsMax: -1,
-				Options: []parse.Option{newPasswordOption, parse.Flag("", "no-password", "allow only token or client certificate logins")},
-			},
+			Name: "add", Args: "NAME [ROLE]…", ArgsMin: 1, ArgsMax: -1,
+			Options: []parse.Option{newPasswordOption, parse.Flag("", "no-password", "allow only token or client certificate logins")},
 			Summary: "create a user with the given roles",
 			Run:     onUser(addUser),
 		}, {
-			Syntax:  parse.Syntax{Name: "delete", Args: "NAME", ArgsMin: 1, ArgsMax: 1},
+			Name: "delete", Args: "NAME", ArgsMin: 1, ArgsMax: 1,
 			Summary: "delete a user",
 			Run:     onUser(deleteUser),
 		}, {
-			Syntax:  parse.Syntax{Name: "list"},
+			Name:    "list",
 			Summary: "list the users with their roles and tokens",
 			Run:     listUsers, ReadOnly: command.Always,
 		}, {
-			Syntax: parse.Syntax{
-				Name: "password", Args: "NAME", ArgsMin: 1, ArgsMax: 1,
-				Options: []parse.Option{newPasswordOption},
-			},
+			Name: "password", Args: "NAME", ArgsMin: 1, ArgsMax: 1,
+			Options: []parse.Option{newPasswordOption},
 			Summary: "change a user's password",
 			Run:     onUser(changePassword),
 		}, {
-			Syntax: parse.Syntax{
-				Name: "token", Args: "NAME", ArgsMin: 1, ArgsMax: 1,
-				Options: []parse.Option{
-					parse.Setting("", "name", "TOKEN", `token name (default "default")`),
-					lifetimeOption,
-					parse.Setting("", "output", "FILE", "write the token to a file that only you can read, instead of printing it"),
-					parse.Setting("", "revoke", "TOKEN", "revoke the named token"),
-				},
+			Name: "token", Args: "NAME", ArgsMin: 1, ArgsMax: 1,
+			Options: []parse.Option{
+				parse.Setting("", "name", "TOKEN", `token name (default "default")`),
+				lifetimeOption,
+				parse.Setting("", "output", "FILE", "write the token to a file that only you can read, instead of printing it"),
+				parse.Setting("", "revoke", "TOKEN", "revoke the named token"),
 			},
 			Summary: "issue or revoke a token",
 			Details: `Prints a new token for use with --token-file or COX_TOKEN_FILE. It is shown only once.
@@ -73,13 +67,11 @@ subcommands but rotate need administrator rights.
   user token ci --revoke builds`,
 			Run: onUser(userToken),
 		}, {
-			Syntax: parse.Syntax{
-				Name: "rotate",
-				Options: []parse.Option{
-					parse.Setting("", "name", "TOKEN", "token name (default: the token in use)"),
-					lifetimeOption,
-					parse.Setting("", "grace", "DURATION", "how long the previous secret stays valid (default 1h)"),
-				},
+			Name: "rotate",
+			Options: []parse.Option{
+				parse.Setting("", "name", "TOKEN", "token name (default: the token in use)"),
+				lifetimeOption,
+				parse.Setting("", "grace", "DURATION", "how long the previous secret stays valid (default 1h)"),
 			},
 			Summary: "print a new secret for your own token",
 			Details: `Needs no administrator rights. It extends the token only if you are a member of a namespace, and
@@ -89,12 +81,10 @@ reports the expiry on stderr.
   cox --token-file ci.token user rotate > new.token && mv new.token ci.token`,
 			Run: rotateToken,
 		}, {
-			Syntax: parse.Syntax{
-				Name: "role", Args: "NAME [ROLE]…", ArgsMin: 1, ArgsMax: -1,
-				Options: []parse.Option{
-					parse.Flag("", "no-roles", "remove all roles"),
-					parse.Flag("", "force", "move the user to another etcd keyspace although the old one has leases"),
-				},
+			Name: "role", Args: "NAME [ROLE]…", ArgsMin: 1, ArgsMax: -1,
+			Options: []parse.Option{
+				parse.Flag("", "no-roles", "remove all roles"),
+				parse.Flag("", "force", "move the user to another etcd keyspace although the old one has leases"),
 			},
 			Summary: "replace a user's roles, or print them if none are given",
 			Run:     onUser(userRoles), ReadOnly: printsRoles,

@@ -4,13 +4,12 @@ import (
 	"strings"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
 func WhoamiVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:  parse.Syntax{Name: "whoami"},
+		Name:    "whoami",
 		Group:   "Access",
 		Summary: "print your authenticated identity",
 		Details: `Also prints your roles, the namespaces in which they grant anything, and the other identities that

@@ -1,13 +1,10 @@
 package command
 
-import (
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-)
+import "github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 
 func closeVerb() *Verb {
 	return &Verb{
-		Syntax:    parse.Syntax{Name: "close"},
+		Name:      "close",
 		InSession: true, Group: "Session",
 		Summary: "close the current session",
 		Details: `The session's ephemeral nodes are deleted before the command returns. Commands that need a session

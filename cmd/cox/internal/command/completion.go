@@ -1,14 +1,13 @@
 package command
 
 import (
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/frontend/completion"
 )
 
 func completionVerb() *Verb {
 	return &Verb{
-		Syntax:  parse.Syntax{Name: "completion", Args: "bash|zsh|fish", ArgsMin: 1, ArgsMax: 2},
+		Name: "completion", Args: "bash|zsh|fish", ArgsMin: 1, ArgsMax: 2,
 		Choices: []string{"bash", "zsh", "fish"}, TimeoutPerRequest: true, Group: "Help",
 		Summary: "print a shell completion script",
 		Details: `Load the script from your shell's startup file. Paths are completed from the servers given on the

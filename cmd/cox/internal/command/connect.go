@@ -8,7 +8,7 @@ import (
 
 func connectVerb() *Verb {
 	return &Verb{
-		Syntax:    parse.Syntax{Name: "connect", Args: "[HOST:PORT,…]", ArgsMax: 1},
+		Name: "connect", Args: "[HOST:PORT,…]", ArgsMax: 1,
 		InSession: true, Group: "Session",
 		Summary: "close the session and open a new one",
 		Details: `The old session's ephemeral nodes and watches are removed.

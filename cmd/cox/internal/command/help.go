@@ -15,7 +15,7 @@ const helpGroup = "Help"
 
 func helpVerb() *Verb {
 	return &Verb{
-		Syntax:  parse.Syntax{Name: "help", Args: "[COMMAND [SUBCOMMAND]|all]", ArgsMax: 2},
+		Name: "help", Args: "[COMMAND [SUBCOMMAND]|all]", ArgsMax: 2,
 		Aliases: []string{"?"}, Group: "Help",
 		offline: true,
 		Summary: "list the commands, or explain one",

@@ -1,13 +1,10 @@
 package command
 
-import (
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
-)
+import "github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 
 func historyVerb() *Verb {
 	return &Verb{
-		Syntax:   parse.Syntax{Name: "history"},
+		Name:     "history",
 		atPrompt: true, Group: "Session",
 		offline: true,
 		Summary: "list recent commands",

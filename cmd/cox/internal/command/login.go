@@ -7,12 +7,10 @@ import (
 
 func loginVerb() *Verb {
 	return &Verb{
-		Syntax: parse.Syntax{
-			Name: "login", Args: "USER", ArgsMin: 1, ArgsMax: 2,
-			Options: []parse.Option{
-				parse.Setting("", "password-file", "FILE", "read the password from the file's first line instead of prompting"),
-				parse.Setting("", "token-file", "FILE", "read a token from the file's first line"),
-			},
+		Name: "login", Args: "USER", ArgsMin: 1, ArgsMax: 2,
+		Options: []parse.Option{
+			parse.Setting("", "password-file", "FILE", "read the password from the file's first line instead of prompting"),
+			parse.Setting("", "token-file", "FILE", "read a token from the file's first line"),
 		},
 		Aliases: []string{"addauth"}, TimeoutPerRequest: true, InSession: true, Group: "Access",
 		Summary: "log in with a new session",

@@ -1,10 +1,8 @@
 package command
 
-import "github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
-
 func quitVerb() *Verb {
 	return &Verb{
-		Syntax:  parse.Syntax{Name: "quit"},
+		Name:    "quit",
 		Aliases: []string{"exit"}, InSession: true, Group: "Session",
 		offline: true,
 		Summary: "close the session and exit (Ctrl-D)",

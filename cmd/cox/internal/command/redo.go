@@ -7,7 +7,7 @@ import (
 
 func redoVerb() *Verb {
 	return &Verb{
-		Syntax:   parse.Syntax{Name: "redo", Args: "NUMBER", ArgsMin: 1, ArgsMax: 1},
+		Name: "redo", Args: "NUMBER", ArgsMin: 1, ArgsMax: 1,
 		atPrompt: true, TimeoutPerRequest: true, Group: "Session",
 		Summary: "rerun a command from the history",
 		Details: `  redo 3`,

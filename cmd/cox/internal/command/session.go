@@ -10,7 +10,7 @@ import (
 
 func sessionVerb() *Verb {
 	return &Verb{
-		Syntax:            parse.Syntax{Name: "session"},
+		Name:              "session",
 		TimeoutPerRequest: true, Group: "Session",
 		Summary: "print the session, or share one between commands",
 		Details: `Without a subcommand, prints the session's ID, timeout, server and state. "valid" is how long the
@@ -32,21 +32,19 @@ the file: anyone who can read it can use the session.
   cox session end`,
 		Run: (*Call).printSessionInfo,
 		Subcommands: []*Verb{{
-			Syntax: parse.Syntax{
-				Name: "create",
-				Options: []parse.Option{
-					parse.Setting("", "ttl", "DURATION", "the session's timeout, 1s to 10m (default 10s)"),
-					parse.Setting("", "name", "NAME", "the client name that sessions and why show"),
-				},
+			Name: "create",
+			Options: []parse.Option{
+				parse.Setting("", "ttl", "DURATION", "the session's timeout, 1s to 10m (default 10s)"),
+				parse.Setting("", "name", "NAME", "the client name that sessions and why show"),
 			},
 			Summary: "open a shared session, and print its ID",
 			Run:     withSessionFile((*Call).createSession),
 		}, {
-			Syntax:  parse.Syntax{Name: "keep"},
+			Name:    "keep",
 			Summary: "renew the shared session until Ctrl-C",
 			Run:     withSessionFile((*Call).keepSession),
 		}, {
-			Syntax:  parse.Syntax{Name: "end"},
+			Name:    "end",
 			Summary: "close the shared session, and remove its file",
 			Run:     withSessionFile((*Call).endSession),
 		}},

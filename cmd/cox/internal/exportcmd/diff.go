@@ -14,9 +14,8 @@ import (
 
 func DiffVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{Name: "diff", Args: "FROM [TO]", ArgsMin: 1, ArgsMax: 2, Options: []parse.Option{
-			parse.Setting("", "as-of", "ZXID", "read FROM as of this transaction; TO defaults to its current state"),
-		}},
+		Name: "diff", Args: "FROM [TO]", ArgsMin: 1, ArgsMax: 2,
+		Options:           []parse.Option{parse.Setting("", "as-of", "ZXID", "read FROM as of this transaction; TO defaults to its current state")},
 		TimeoutPerRequest: true, Asks: true, Group: "Trees",
 		Summary: "compare two subtrees or export files",
 		Details: `An argument that starts with a slash is a node. Any other is an export file, or - for standard

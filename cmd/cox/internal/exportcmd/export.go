@@ -23,15 +23,13 @@ import (
 
 func ExportVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "export", Args: "[PATH]", ArgsMax: 1, Paths: 1,
-			Options: slices.Concat([]parse.Option{
-				parse.Flag("", "zxids", "include zxids, so that import does not overwrite later changes"),
-				parse.Flag("", "counters", "include versions too, so that a copy never repeats them"),
-				parse.Flag("", "skip-unreadable", "omit unreadable nodes; import leaves them untouched"),
-				parse.AsOf,
-			}, parse.Freshness),
-		},
+		Name: "export", Args: "[PATH]", ArgsMax: 1, Paths: 1,
+		Options: slices.Concat([]parse.Option{
+			parse.Flag("", "zxids", "include zxids, so that import does not overwrite later changes"),
+			parse.Flag("", "counters", "include versions too, so that a copy never repeats them"),
+			parse.Flag("", "skip-unreadable", "omit unreadable nodes; import leaves them untouched"),
+			parse.AsOf,
+		}, parse.Freshness),
 		TimeoutPerRequest: true, Group: "Trees",
 		Summary: "export a subtree as JSON lines",
 		Details: `Prints one JSON object per node, with its path relative to PATH and its data as text or base64. The

@@ -18,23 +18,21 @@ const importConflictsShown = 20
 
 func ImportVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "import", Args: "FILE|-", ArgsMin: 1, ArgsMax: 1,
-			Options: []parse.Option{
-				parse.Setting("", "to", "PATH", "import under this path instead of the original one"),
-				parse.Flag("", "replace", "overwrite existing nodes whose data differs"),
-				parse.Flag("", "delete", "delete existing nodes that are not in FILE"),
-				parse.Flag("", "yes", "with --delete: accept a FILE in format 1, which may be truncated"),
-				parse.Flag("", "allow-exposure", "import nodes that will be less protected than in their source"),
-				parse.Flag("", "allow-lower-fences", "import without raising the cluster's zxid to that of FILE"),
-				parse.Flag("", "delete-acls", "with --replace: remove the ACL of nodes that have none in FILE"),
-				parse.Setting("", "skip", "PREFIX,…", "skip keys or paths in FILE that start with a PREFIX"),
-				parse.Flag("", "skip-leased", "skip the leased keys in the output of etcdctl, which lacks their TTLs"),
-				parse.Flag("", "drop-fields", "discard fields that nodes cannot store, such as Consul's flags"),
-				parse.Flag("n", "dry-run", "print the changes in diff format without applying them"),
-				parse.Flag("", "unordered", "write etcd keys in batches, which is faster but loses their order"),
-				parse.Flag("", "atomic", "fail instead of importing in batches"),
-			},
+		Name: "import", Args: "FILE|-", ArgsMin: 1, ArgsMax: 1,
+		Options: []parse.Option{
+			parse.Setting("", "to", "PATH", "import under this path instead of the original one"),
+			parse.Flag("", "replace", "overwrite existing nodes whose data differs"),
+			parse.Flag("", "delete", "delete existing nodes that are not in FILE"),
+			parse.Flag("", "yes", "with --delete: accept a FILE in format 1, which may be truncated"),
+			parse.Flag("", "allow-exposure", "import nodes that will be less protected than in their source"),
+			parse.Flag("", "allow-lower-fences", "import without raising the cluster's zxid to that of FILE"),
+			parse.Flag("", "delete-acls", "with --replace: remove the ACL of nodes that have none in FILE"),
+			parse.Setting("", "skip", "PREFIX,…", "skip keys or paths in FILE that start with a PREFIX"),
+			parse.Flag("", "skip-leased", "skip the leased keys in the output of etcdctl, which lacks their TTLs"),
+			parse.Flag("", "drop-fields", "discard fields that nodes cannot store, such as Consul's flags"),
+			parse.Flag("n", "dry-run", "print the changes in diff format without applying them"),
+			parse.Flag("", "unordered", "write etcd keys in batches, which is faster but loses their order"),
+			parse.Flag("", "atomic", "fail instead of importing in batches"),
 		},
 		TimeoutPerRequest: true, Group: "Trees",
 		Summary: "import nodes from an export file",

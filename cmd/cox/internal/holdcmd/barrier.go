@@ -16,7 +16,7 @@ import (
 
 func BarrierVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:            parse.Syntax{Name: "barrier"},
+		Name:              "barrier",
 		TimeoutPerRequest: true, Group: "Coordination",
 		Summary: "block other clients until a barrier is lifted",
 		Details: `raise and lift are idempotent, and wait returns immediately if the barrier is not raised. A barrier
@@ -27,18 +27,16 @@ reject nodes with data or children. A relative NAME is resolved under /barriers.
   cox barrier wait migration && ./worker
   barrier lift migration`,
 		Subcommands: []*command.Verb{{
-			Syntax:  parse.Syntax{Name: "raise", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Name: "raise", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 			Summary: "make clients wait at the barrier",
 			Run:     onBarrier("raise", raiseBarrier),
 		}, {
-			Syntax: parse.Syntax{
-				Name: "wait", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-				Options: []parse.Option{WaitOption},
-			},
+			Name: "wait", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+			Options: []parse.Option{WaitOption},
 			Summary: "wait until the barrier is lifted",
 			Run:     onBarrier("wait", awaitBarrier),
 		}, {
-			Syntax:  parse.Syntax{Name: "lift", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Name: "lift", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 			Summary: "let the waiting clients continue",
 			Run:     onBarrier("lift", liftBarrier),
 		}},

@@ -12,10 +12,8 @@ import (
 
 func ElectVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "elect", Args: "NAME VALUE", ArgsMin: 2, ArgsMax: 2, Program: true,
-			Options: []parse.Option{WaitOption, leaseOption, conflictOption, compatibleOption, SessionOption},
-		},
+		Name: "elect", Args: "NAME VALUE", ArgsMin: 2, ArgsMax: 2, Program: true,
+		Options:           []parse.Option{WaitOption, leaseOption, conflictOption, compatibleOption, SessionOption},
 		TimeoutPerRequest: true, Group: "Coordination",
 		Summary: "run a program as the leader of an election",
 		Details: `Candidates become leader in arrival order. Each leader gets a higher term number, which serves as

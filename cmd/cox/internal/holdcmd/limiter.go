@@ -17,15 +17,13 @@ import (
 
 func LimiterVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "limiter", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Program: true,
-			Options: []parse.Option{
-				parse.Setting("", "rate", "RATE", "tokens per second, minute or hour, such as 5/s, 100/m or 1/h (required)"),
-				parse.Setting("", "burst", "NUMBER", "tokens that can accumulate (default: --take)"),
-				parse.Setting("", "take", "NUMBER", "tokens to take (default 1)"),
-				parse.Flag("", "set", "store the rate and burst for all clients, and take nothing"),
-				parse.Flag("", TryOption.Long, "do not wait; exit 1 if the tokens are not available"), WaitOption,
-			},
+		Name: "limiter", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Program: true,
+		Options: []parse.Option{
+			parse.Setting("", "rate", "RATE", "tokens per second, minute or hour, such as 5/s, 100/m or 1/h (required)"),
+			parse.Setting("", "burst", "NUMBER", "tokens that can accumulate (default: --take)"),
+			parse.Setting("", "take", "NUMBER", "tokens to take (default 1)"),
+			parse.Flag("", "set", "store the rate and burst for all clients, and take nothing"),
+			parse.Flag("", TryOption.Long, "do not wait; exit 1 if the tokens are not available"), WaitOption,
 		},
 		TimeoutPerRequest: true, Group: "Coordination",
 		Summary: "wait for a shared rate limit, and then run a program",

@@ -14,14 +14,12 @@ import (
 
 func LockVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "lock", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1, Program: true,
-			Options: []parse.Option{
-				TryOption, WaitOption, leaseOption, conflictOption, labelOption,
-				parse.Flag("", "shared", "acquire a shared (read) lock"),
-				parse.Setting("", "delay", "DURATION", "keep the lock unavailable this long after a holder loses it; every client must set it"),
-				compatibleOption, SessionOption,
-			},
+		Name: "lock", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1, Program: true,
+		Options: []parse.Option{
+			TryOption, WaitOption, leaseOption, conflictOption, labelOption,
+			parse.Flag("", "shared", "acquire a shared (read) lock"),
+			parse.Setting("", "delay", "DURATION", "keep the lock unavailable this long after a holder loses it; every client must set it"),
+			compatibleOption, SessionOption,
 		},
 		TimeoutPerRequest: true, Group: "Coordination",
 		Summary: "hold a lock while a program runs, or until Ctrl-C",
@@ -114,7 +112,7 @@ func runLock(c *command.Call) error {
 
 func UnlockVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:  parse.Syntax{Name: "unlock", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+		Name: "unlock", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 		Group:   "Coordination",
 		Summary: "release a lock that this session acquired with --lease",
 		Details: `To release a semaphore or election acquired with --lease, give its full path, such as /semaphores/x

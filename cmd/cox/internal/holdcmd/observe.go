@@ -13,13 +13,11 @@ import (
 
 func ObserveVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "observe", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-			Options: []parse.Option{
-				parse.Flag("", "leader", "omit periods without a leader"),
-				parse.Setting("", "count", "NUMBER", "exit after this many results"),
-				parse.Setting("", "since", "ZXID", "resume after this transaction (\"at …\" in earlier output); 0 replays from the start"),
-			},
+		Name: "observe", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+		Options: []parse.Option{
+			parse.Flag("", "leader", "omit periods without a leader"),
+			parse.Setting("", "count", "NUMBER", "exit after this many results"),
+			parse.Setting("", "since", "ZXID", "resume after this transaction (\"at …\" in earlier output); 0 replays from the start"),
 		},
 		TimeoutPerRequest: true, Group: "Coordination",
 		Summary: "follow the leader of an election",

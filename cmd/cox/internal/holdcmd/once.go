@@ -20,12 +20,10 @@ const onceKeepDefault = 7 * 24 * time.Hour
 
 func OnceVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "once", Args: "NAME KEY", ArgsMin: 2, ArgsMax: 2, Paths: 1, Program: true,
-			Options: []parse.Option{
-				parse.Setting("", "keep", "DURATION", "how long to remember a successful run (default 168h)"),
-				WaitOption, SessionOption,
-			},
+		Name: "once", Args: "NAME KEY", ArgsMin: 2, ArgsMax: 2, Paths: 1, Program: true,
+		Options: []parse.Option{
+			parse.Setting("", "keep", "DURATION", "how long to remember a successful run (default 168h)"),
+			WaitOption, SessionOption,
 		},
 		TimeoutPerRequest: true, Group: "Coordination",
 		Summary: "run a program once per key, such as a date, across all hosts",

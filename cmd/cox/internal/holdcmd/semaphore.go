@@ -18,14 +18,12 @@ import (
 
 func SemaphoreVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "semaphore", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Program: true,
-			Options: []parse.Option{
-				parse.Setting("n", "permits", "PERMITS", "total number of permits (default: the existing total)"),
-				parse.Setting("", "take", "NUMBER", "number of permits to acquire (default 1)"),
-				parse.Setting("", "set", "PERMITS", "store the total without acquiring a permit"),
-				TryOption, WaitOption, leaseOption, conflictOption, SessionOption,
-			},
+		Name: "semaphore", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Program: true,
+		Options: []parse.Option{
+			parse.Setting("n", "permits", "PERMITS", "total number of permits (default: the existing total)"),
+			parse.Setting("", "take", "NUMBER", "number of permits to acquire (default 1)"),
+			parse.Setting("", "set", "PERMITS", "store the total without acquiring a permit"),
+			TryOption, WaitOption, leaseOption, conflictOption, SessionOption,
 		},
 		TimeoutPerRequest: true, Group: "Coordination",
 		Summary: "hold a semaphore permit while a program runs",

@@ -18,10 +18,8 @@ import (
 
 func WhyVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "why", Args: "PATH…", ArgsMin: 1, ArgsMax: -1, Paths: math.MaxInt,
-			Options: []parse.Option{parse.Flag("r", "recursive", "explain a consistent snapshot of each PATH's subtree")},
-		},
+		Name: "why", Args: "PATH…", ArgsMin: 1, ArgsMax: -1, Paths: math.MaxInt,
+		Options: []parse.Option{parse.Flag("r", "recursive", "explain a consistent snapshot of each PATH's subtree")},
 		Group:   "Coordination",
 		Summary: "show a lock's holders and waiters",
 		Details: `Recognises locks, read-write locks, semaphores, elections, configs and leases by their node names,

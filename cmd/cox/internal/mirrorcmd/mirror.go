@@ -43,7 +43,7 @@ func sourceOptions(others ...parse.Option) []parse.Option {
 
 func MirrorVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:            parse.Syntax{Name: "mirror"},
+		Name:              "mirror",
 		TimeoutPerRequest: true, Group: "Trees",
 		Summary: "keep a subtree in step with another cluster",
 		Details: `cox connects to the standby cluster as usual, and to the source with the --from options. No
@@ -54,47 +54,39 @@ credentials are shared between the two. End a rehearsal with reset --force in th
   cox -s standby:7181 mirror switch /app --from a:7181,b:7181,c:7181
   cox -s standby:7181 mirror promote /app --from a:7181,b:7181,c:7181`,
 		Subcommands: []*command.Verb{{
-			Syntax: parse.Syntax{
-				Name: "run", Args: "PATH --from ADDRESSES", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-				Options: sourceOptions(
-					parse.Flag("", "access", "keep users, roles, quotas and namespaces equal to the source's"),
-					parse.Flag("", "both-ways", "copy in the other direction once the source is the standby"),
-				),
-			},
+			Name: "run", Args: "PATH --from ADDRESSES", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+			Options: sourceOptions(
+				parse.Flag("", "access", "keep users, roles, quotas and namespaces equal to the source's"),
+				parse.Flag("", "both-ways", "copy in the other direction once the source is the standby"),
+			),
 			Summary: "copy the source to the empty subtree at PATH, then follow it",
 			Details: `The subtree is read-only until it is promoted. Ephemeral nodes are not copied. Leave the command
 running after a promotion, because it completes a failover.`,
 			Run: onMirror(runMirror),
 		}, {
-			Syntax: parse.Syntax{
-				Name: "status", Args: "[PATH]", ArgsMax: 1, Paths: 1,
-				Options: []parse.Option{parse.Setting("", "max-lag", "DURATION", "exit with status 1 unless every standby is following within this lag")},
-			},
+			Name: "status", Args: "[PATH]", ArgsMax: 1, Paths: 1,
+			Options: []parse.Option{parse.Setting("", "max-lag", "DURATION", "exit with status 1 unless every standby is following within this lag")},
 			Summary: "show the lag and any rejected writes",
 			Run:     onMirror(showMirrors), ReadOnly: command.Always,
 		}, {
-			Syntax: parse.Syntax{
-				Name: "switch", Args: "PATH --from ADDRESSES", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-				Options: sourceOptions(
-					maxWaitOption,
-					parse.Flag("", "undo", "make the source the writable cluster again"),
-					parse.Flag("", "force", "ignore longer timeouts and pending revocations"),
-				),
-			},
+			Name: "switch", Args: "PATH --from ADDRESSES", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+			Options: sourceOptions(
+				maxWaitOption,
+				parse.Flag("", "undo", "make the source the writable cluster again"),
+				parse.Flag("", "force", "ignore longer timeouts and pending revocations"),
+			),
 			Summary: "exchange the roles of source and standby without losing a write",
 			Details: `Makes the source read-only, waits until its locks are released or have expired, promotes the
 standby, and makes the source a standby. Repeat it after an interruption, or add --undo.`,
 			Run: onMirror(runSwitch),
 		}, {
-			Syntax: parse.Syntax{
-				Name: "promote", Args: "PATH --from ADDRESSES|--rehearsal", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-				Options: sourceOptions(
-					parse.Setting("", "sequence-gap", "N", "versions and sequence numbers to skip (default: 1000000 sequence numbers only)"),
-					maxWaitOption,
-					parse.Flag("", "rehearsal", "leave the source writable, so that both clusters accept writes"),
-					parse.Flag("", "force", "use this copy as it is"),
-				),
-			},
+			Name: "promote", Args: "PATH --from ADDRESSES|--rehearsal", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+			Options: sourceOptions(
+				parse.Setting("", "sequence-gap", "N", "versions and sequence numbers to skip (default: 1000000 sequence numbers only)"),
+				maxWaitOption,
+				parse.Flag("", "rehearsal", "leave the source writable, so that both clusters accept writes"),
+				parse.Flag("", "force", "use this copy as it is"),
+			),
 			Summary: "make the standby writable",
 			Details: `promote --from is for a lost source. It makes the subtree writable, with fences above the source's,
 and records the failover. run then makes the source read-only as soon as it responds. That needs all
@@ -110,28 +102,24 @@ the source. The unmirrored writes stay in the source. It does not wait for the s
 either, so their holders may overlap with new ones.`,
 			Run: onMirror(promoteMirror),
 		}, {
-			Syntax: parse.Syntax{
-				Name: "reset", Args: "PATH --from ADDRESSES --force", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-				Options: sourceOptions(
-					parse.Flag("", "discard-failover", "also replace a subtree that was promoted in a failover"),
-					parse.Flag("", "force", "replace the nodes at PATH"),
-				),
-			},
+			Name: "reset", Args: "PATH --from ADDRESSES --force", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+			Options: sourceOptions(
+				parse.Flag("", "discard-failover", "also replace a subtree that was promoted in a failover"),
+				parse.Flag("", "force", "replace the nodes at PATH"),
+			),
 			Summary: "turn a subtree into a new standby",
 			Details: `Use it for a subtree that has data, was promoted or follows another source. It discards every write
 that the source lacks. After a failover, it also needs --discard-failover.`,
 			Run: onMirror(resetMirror),
 		}, {
-			Syntax:  parse.Syntax{Name: "source-gone", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Name: "source-gone", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 			Summary: "declare that the source of a failover is gone for good",
 			Details: `Ends the problem failover-unconfirmed. The record of the failover stays, so run still makes the
 source read-only if it returns.`,
 			Run: onMirror(declareSourceGone),
 		}, {
-			Syntax: parse.Syntax{
-				Name: "forget", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-				Options: []parse.Option{parse.Flag("", "force", "also forget a failover")},
-			},
+			Name: "forget", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+			Options: []parse.Option{parse.Flag("", "force", "also forget a failover")},
 			Summary: "remove the record of a promoted mirror",
 			Details: `That stops mirror run, unless it has --both-ways.`,
 			Run:     onMirror(forgetMirror),

@@ -12,10 +12,8 @@ import (
 
 func CpVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "cp", Args: "FROM TO", ArgsMin: 2, ArgsMax: 2, Paths: 2,
-			Options: parse.Guards,
-		},
+		Name: "cp", Args: "FROM TO", ArgsMin: 2, ArgsMax: 2, Paths: 2,
+		Options: parse.Guards,
 		Group:   "Trees",
 		Summary: "copy a subtree atomically",
 		Details: `TO is the full destination path. It must not exist, but its parent must. Copied nodes start at

@@ -14,10 +14,8 @@ import (
 
 func CreateVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "create", Args: "PATH [DATA] [ACL]", ArgsMin: 1, ArgsMax: 3, Paths: 1,
-			Options: slices.Concat(parse.Creation, []parse.Option{parse.DataFile}),
-		},
+		Name: "create", Args: "PATH [DATA] [ACL]", ArgsMin: 1, ArgsMax: 3, Paths: 1,
+		Options: slices.Concat(parse.Creation, []parse.Option{parse.DataFile}),
 		Aliases: []string{"mkdir"}, Group: "Nodes",
 		Summary: "create a node and print its path",
 		Details: `DATA defaults to empty; cox create PATH - reads it from standard input. Use -p to create missing

@@ -8,10 +8,8 @@ import (
 
 func DeleteVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "delete", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1, Trailing: "version",
-			Options: parse.Guards,
-		},
+		Name: "delete", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1, Trailing: "version",
+		Options: parse.Guards,
 		Aliases: []string{"del", "rm"}, Group: "Nodes",
 		Summary: "delete a node that has no children",
 		Details: `Use deleteall to delete a subtree.

@@ -23,13 +23,11 @@ const (
 
 func DeleteallVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "deleteall", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-			Options: slices.Concat([]parse.Option{
-				parse.Setting("b", "batch", "NUMBER", "deletes per batch, up to 1000 (the default)"),
-				parse.Flag("", "atomic", "fail instead of deleting in batches"),
-			}, parse.Guards),
-		},
+		Name: "deleteall", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+		Options: slices.Concat([]parse.Option{
+			parse.Setting("b", "batch", "NUMBER", "deletes per batch, up to 1000 (the default)"),
+			parse.Flag("", "atomic", "fail instead of deleting in batches"),
+		}, parse.Guards),
 		Aliases: []string{"rmr"}, TimeoutPerRequest: true, Group: "Nodes",
 		Summary: "delete a subtree",
 		Details: `The subtree is deleted atomically if it fits in one transaction. Otherwise it is deleted in batches,

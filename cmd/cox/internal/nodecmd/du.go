@@ -15,14 +15,12 @@ import (
 
 func DuVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "du", Args: "[PATH]", ArgsMax: 1, Paths: 1,
-			Options: slices.Concat([]parse.Option{
-				parse.Flag("s", "summary", "print only the total"),
-				parse.Flag("m", "memory", "also estimate the memory in each server (default on a terminal)"),
-				bulk.SkipUnreadableOption,
-			}, parse.Freshness),
-		},
+		Name: "du", Args: "[PATH]", ArgsMax: 1, Paths: 1,
+		Options: slices.Concat([]parse.Option{
+			parse.Flag("s", "summary", "print only the total"),
+			parse.Flag("m", "memory", "also estimate the memory in each server (default on a terminal)"),
+			bulk.SkipUnreadableOption,
+		}, parse.Freshness),
 		TimeoutPerRequest: true, Group: "Trees",
 		Summary: "show the node count and data size of each subtree",
 		Details: `The bytes are those of the data; the memory also includes paths and each node's overhead. All counts

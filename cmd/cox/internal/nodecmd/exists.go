@@ -12,11 +12,9 @@ import (
 
 func ExistsVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "exists", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-			Options: slices.Concat([]parse.Option{parse.Watch}, parse.Freshness),
-		},
-		Asks: true, Group: "Nodes",
+		Name: "exists", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+		Options: slices.Concat([]parse.Option{parse.Watch}, parse.Freshness),
+		Asks:    true, Group: "Nodes",
 		Summary: "test whether a node exists",
 		Details: `Prints true or false. cox exists PATH exits with status 1 if the node does not exist and 2 on error,
 for example when no server responds. A watch can be set on a missing node and fires when it is

@@ -17,18 +17,16 @@ import (
 
 func FindVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "find", Args: "[PATH]", ArgsMax: 1, Paths: 1,
-			Options: slices.Concat([]parse.Option{
-				parse.Setting("name", "name", "GLOB", "match the node name against a quoted glob (* ? [a-z])"),
-				parse.Choice("type", "type", "KIND", "persistent, ephemeral, container or ttl", "persistent", "ephemeral", "container", "ttl"),
-				parse.Setting("owner", "owner", "SESSION", "match ephemeral nodes owned by this session ID"),
-				parse.Setting("size", "size", "[+|-]BYTES", "match the data size in bytes; prefix + for larger, - for smaller"),
-				parse.Setting("newer", "newer", "ZXID", "match nodes created or set after this transaction"),
-				parse.Flag("", "values", "include the data, as in get -R"),
-				bulk.SkipUnreadableOption,
-			}, parse.Freshness),
-		},
+		Name: "find", Args: "[PATH]", ArgsMax: 1, Paths: 1,
+		Options: slices.Concat([]parse.Option{
+			parse.Setting("name", "name", "GLOB", "match the node name against a quoted glob (* ? [a-z])"),
+			parse.Choice("type", "type", "KIND", "persistent, ephemeral, container or ttl", "persistent", "ephemeral", "container", "ttl"),
+			parse.Setting("owner", "owner", "SESSION", "match ephemeral nodes owned by this session ID"),
+			parse.Setting("size", "size", "[+|-]BYTES", "match the data size in bytes; prefix + for larger, - for smaller"),
+			parse.Setting("newer", "newer", "ZXID", "match nodes created or set after this transaction"),
+			parse.Flag("", "values", "include the data, as in get -R"),
+			bulk.SkipUnreadableOption,
+		}, parse.Freshness),
 		TimeoutPerRequest: true, Group: "Trees",
 		Summary: "search for nodes by name, kind, owner, size or age",
 		Details: `Searches a consistent snapshot for nodes that match every condition. PATH defaults to the root.

@@ -15,17 +15,15 @@ import (
 
 func GetVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "get", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1, Trailing: "watch",
-			Options: slices.Concat([]parse.Option{
-				parse.Stat, parse.Watch,
-				parse.Flag("b", "base64", "print the data in base64"),
-				parse.Flag("x", "hexdump", "print the data as a hexadecimal dump"),
-				parse.Flag("R", "recursive", "print the path and data of every node in the subtree"),
-				parse.AsOf,
-				bulk.SkipUnreadableOption,
-			}, parse.Freshness),
-		},
+		Name: "get", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1, Trailing: "watch",
+		Options: slices.Concat([]parse.Option{
+			parse.Stat, parse.Watch,
+			parse.Flag("b", "base64", "print the data in base64"),
+			parse.Flag("x", "hexdump", "print the data as a hexadecimal dump"),
+			parse.Flag("R", "recursive", "print the path and data of every node in the subtree"),
+			parse.AsOf,
+			bulk.SkipUnreadableOption,
+		}, parse.Freshness),
 		Aliases: []string{"cat"}, Group: "Nodes",
 		Summary: "print a node's data",
 		Details: `On a terminal, non-printable characters are escaped (\n, \x1b, \u202e) and a newline is appended.

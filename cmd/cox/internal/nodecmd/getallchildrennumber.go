@@ -8,10 +8,8 @@ import (
 
 func GetAllChildrenNumberVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "getAllChildrenNumber", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-			Options: parse.Freshness,
-		},
+		Name: "getAllChildrenNumber", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+		Options: parse.Freshness,
 		Group:   "Trees",
 		Summary: "count a node's descendants",
 		Details: `The server maintains the count, so the cost does not depend on the size of the subtree.

@@ -10,10 +10,8 @@ import (
 
 func GetEphemeralsVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "getEphemerals", Args: "[PREFIX]", ArgsMax: 1, Paths: 1,
-			Options: parse.Freshness,
-		},
+		Name: "getEphemerals", Args: "[PREFIX]", ArgsMax: 1, Paths: 1,
+		Options: parse.Freshness,
 		Group:   "Trees",
 		Summary: "list this session's ephemeral nodes",
 		Details: `Intended for the shell and scripts. A single command opens a new session, which owns no nodes.

@@ -17,15 +17,13 @@ import (
 
 func GrepVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "grep", Args: "PATTERN [PATH]", ArgsMin: 1, ArgsMax: 2, FirstPath: 1, Paths: 1,
-			Options: slices.Concat([]parse.Option{
-				parse.Flag("i", "ignore-case", "ignore case"),
-				parse.Flag("F", "fixed", "treat PATTERN as a literal string"),
-				parse.Flag("l", "paths", "print only the paths"),
-				bulk.SkipUnreadableOption,
-			}, parse.Freshness),
-		},
+		Name: "grep", Args: "PATTERN [PATH]", ArgsMin: 1, ArgsMax: 2, FirstPath: 1, Paths: 1,
+		Options: slices.Concat([]parse.Option{
+			parse.Flag("i", "ignore-case", "ignore case"),
+			parse.Flag("F", "fixed", "treat PATTERN as a literal string"),
+			parse.Flag("l", "paths", "print only the paths"),
+			bulk.SkipUnreadableOption,
+		}, parse.Freshness),
 		TimeoutPerRequest: true, Asks: true, Group: "Trees",
 		Summary: "search node names and data in a subtree",
 		Details: `Searches a consistent snapshot and prints matching node paths and data lines. Matches in binary data

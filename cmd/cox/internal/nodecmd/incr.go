@@ -9,10 +9,8 @@ import (
 
 func IncrVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "incr", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-			Options: []parse.Option{parse.By},
-		},
+		Name: "incr", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+		Options: []parse.Option{parse.By},
 		Group:   "Nodes",
 		Summary: "increment a counter and print the new value",
 		Details: `Each increment is applied exactly once, even with concurrent writers. The value is stored as decimal

@@ -20,18 +20,16 @@ const pageMax = 1_000_000
 
 func LsVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "ls", Args: "[PATH]", ArgsMax: 1, Paths: 1, Trailing: "watch",
-			Options: slices.Concat([]parse.Option{
-				parse.Stat, parse.Watch,
-				parse.Flag("R", "recursive", "list the whole subtree, one path per line"),
-				parse.Flag("l", "long", "show kind, size, child count, modification time and name"),
-				parse.Flag("1", "lines", "print one name per line, even on a terminal"),
-				parse.Setting("", "page", "NUMBER", "page size; also prints the command for the next page"),
-				parse.Setting("", "after", "NAME", "start after this name"),
-				bulk.SkipUnreadableOption,
-			}, parse.Freshness),
-		},
+		Name: "ls", Args: "[PATH]", ArgsMax: 1, Paths: 1, Trailing: "watch",
+		Options: slices.Concat([]parse.Option{
+			parse.Stat, parse.Watch,
+			parse.Flag("R", "recursive", "list the whole subtree, one path per line"),
+			parse.Flag("l", "long", "show kind, size, child count, modification time and name"),
+			parse.Flag("1", "lines", "print one name per line, even on a terminal"),
+			parse.Setting("", "page", "NUMBER", "page size; also prints the command for the next page"),
+			parse.Setting("", "after", "NAME", "start after this name"),
+			bulk.SkipUnreadableOption,
+		}, parse.Freshness),
 		TimeoutPerRequest: true, Group: "Trees",
 		Summary: "list a node's children",
 		Details: `PATH defaults to the root. Names are printed in brackets on a terminal, as in zkCli, and one per

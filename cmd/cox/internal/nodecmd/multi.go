@@ -12,7 +12,7 @@ import (
 
 func MultiVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:     parse.Syntax{Name: "multi", Args: "[OPERATION; …]", ArgsMax: -1},
+		Name: "multi", Args: "[OPERATION; …]", ArgsMax: -1,
 		Operations: true, TimeoutPerRequest: true, Group: "Transactions",
 		Summary: "run several operations in one transaction",
 		Details: `Supports create, set, incr, delete, deleteall, cp, mv and get, with their usual options. check PATH

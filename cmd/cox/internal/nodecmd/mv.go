@@ -8,10 +8,8 @@ import (
 
 func MvVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "mv", Args: "FROM TO", ArgsMin: 2, ArgsMax: 2, Paths: 2,
-			Options: parse.Guards,
-		},
+		Name: "mv", Args: "FROM TO", ArgsMin: 2, ArgsMax: 2, Paths: 2,
+		Options: parse.Guards,
 		Group:   "Trees",
 		Summary: "move a subtree atomically",
 		Details: `Readers always see exactly one of the two trees. TO is the full destination path. It must not exist,

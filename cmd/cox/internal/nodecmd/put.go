@@ -14,10 +14,8 @@ var parentsOption = parse.Flag("p", "parents", "create missing parents in the sa
 
 func PutVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "put", Args: "PATH DATA", ArgsMin: 1, ArgsMax: 2, Paths: 1,
-			Options: []parse.Option{parentsOption, parse.Stat, parse.DataFile},
-		},
+		Name: "put", Args: "PATH DATA", ArgsMin: 1, ArgsMax: 2, Paths: 1,
+		Options: []parse.Option{parentsOption, parse.Stat, parse.DataFile},
 		Group:   "Nodes",
 		Summary: "create a node, or replace its data",
 		Details: `Unlike set and create, put works whether or not the node exists. cox put PATH - reads the data from

@@ -11,10 +11,8 @@ import (
 
 func SetVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "set", Args: "PATH DATA", ArgsMin: 1, ArgsMax: 2, Paths: 1, Trailing: "version",
-			Options: slices.Concat([]parse.Option{parse.Stat}, parse.Guards, []parse.Option{parse.DataFile}),
-		},
+		Name: "set", Args: "PATH DATA", ArgsMin: 1, ArgsMax: 2, Paths: 1, Trailing: "version",
+		Options: slices.Concat([]parse.Option{parse.Stat}, parse.Guards, []parse.Option{parse.DataFile}),
 		Group:   "Nodes",
 		Summary: "replace a node's data",
 		Details: `-v makes the write conditional on the node's version. --if-czxid guards against the node having been

@@ -12,10 +12,8 @@ import (
 
 func StatVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "stat", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1, Trailing: "watch",
-			Options: slices.Concat([]parse.Option{parse.Watch}, parse.Freshness),
-		},
+		Name: "stat", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1, Trailing: "watch",
+		Options: slices.Concat([]parse.Option{parse.Watch}, parse.Freshness),
 		Group:   "Nodes",
 		Summary: "print a node's versions, timestamps and size",
 		Details: `Field names follow zkCli. cZxid, mZxid and pZxid are the transactions that created the node, last

@@ -2,13 +2,12 @@ package nodecmd
 
 import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 )
 
 func SyncVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:  parse.Syntax{Name: "sync", Args: "[PATH]", ArgsMax: 1, Paths: 1},
+		Name: "sync", Args: "[PATH]", ArgsMax: 1, Paths: 1,
 		Group:   "Transactions",
 		Summary: "wait until this server has applied all writes",
 		Details: `Needed only before reads with --level session. PATH is accepted for zkCli compatibility and ignored.

@@ -10,10 +10,8 @@ import (
 
 func TouchVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "touch", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-			Options: []parse.Option{parentsOption, parse.Stat},
-		},
+		Name: "touch", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+		Options: []parse.Option{parentsOption, parse.Stat},
 		Group:   "Nodes",
 		Summary: "update a node's mtime, or create an empty node",
 		Details: `Rewrites the existing data, which increments the version, fires watches and restarts any TTL.

@@ -15,10 +15,8 @@ import (
 
 func TreeVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "tree", Args: "[PATH]", ArgsMax: 1, Paths: 1,
-			Options: parse.Freshness,
-		},
+		Name: "tree", Args: "[PATH]", ArgsMax: 1, Paths: 1,
+		Options:           parse.Freshness,
 		TimeoutPerRequest: true, Group: "Trees",
 		Summary: "display a subtree",
 		Details: `Non-persistent and unreadable nodes are marked. PATH defaults to the root.

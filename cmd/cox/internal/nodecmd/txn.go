@@ -14,7 +14,7 @@ import (
 
 func TxnVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:     parse.Syntax{Name: "txn", Args: "[CHECK; … then OPERATION; … else OPERATION; …]", ArgsMax: -1},
+		Name: "txn", Args: "[CHECK; … then OPERATION; … else OPERATION; …]", ArgsMax: -1,
 		Operations: true, TimeoutPerRequest: true, Group: "Transactions",
 		Summary: "run a conditional transaction",
 		Details: `A condition is check PATH with -v VERSION, --if-czxid ZXID, --if-mzxid ZXID, --if-data DATA or

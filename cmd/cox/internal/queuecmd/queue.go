@@ -49,7 +49,7 @@ var (
 
 func QueueVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:            parse.Syntax{Name: "queue"},
+		Name:              "queue",
 		TimeoutPerRequest: true, Group: "Coordination",
 		Summary: "add, process, schedule and inspect the jobs of a work queue",
 		Details: `A relative NAME is resolved under /queues. A job keeps its ID through retries and moves.
@@ -60,20 +60,16 @@ func QueueVerb() *command.Verb {
   cox queue requeue thumbnails --all
   queue length thumbnails`,
 		Subcommands: []*command.Verb{{
-			Syntax: parse.Syntax{
-				Name: "put", Args: "NAME [DATA]", ArgsMin: 1, ArgsMax: 2, Paths: 1,
-				Options: []parse.Option{priorityOption, delayOption, jobKeyOption, keepOption, parse.DataFile},
-			},
+			Name: "put", Args: "NAME [DATA]", ArgsMin: 1, ArgsMax: 2, Paths: 1,
+			Options: []parse.Option{priorityOption, delayOption, jobKeyOption, keepOption, parse.DataFile},
 			Summary: "add a job, and print its ID",
 			Details: `The job's data is DATA, standard input if DATA is -, or the contents of --data-file.
 
   cox queue put thumbnails photo-17.jpg --key photo-17`,
 			Run: onQueue(putItem),
 		}, {
-			Syntax: parse.Syntax{
-				Name: "work", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1, Program: true,
-				Options: append([]parse.Option{concurrencyOption, jobTimeoutOption, stopTimeoutOption}, consumerOptions...),
-			},
+			Name: "work", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1, Program: true,
+			Options: append([]parse.Option{concurrencyOption, jobTimeoutOption, stopTimeoutOption}, consumerOptions...),
 			Summary: "run a program for each job until interrupted",
 			Details: `PROGRAM gets the job's data on standard input, its ID in COXSWAIN_ITEM, and COXSWAIN_ATTEMPT,
 COXSWAIN_PATH, COXSWAIN_LOCK and COXSWAIN_FENCE. A scheduled job also has its due time in
@@ -87,10 +83,8 @@ use no attempt. --postpone-status delays a job by --retry-after, or by a minute.
   cox queue work thumbnails --max-attempts 5 -- ./resize`,
 			Run: onQueue(work),
 		}, {
-			Syntax: parse.Syntax{
-				Name: "take", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1, Program: true,
-				Options: append([]parse.Option{tryTakeOption, holdcmd.WaitOption}, consumerOptions...),
-			},
+			Name: "take", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1, Program: true,
+			Options: append([]parse.Option{tryTakeOption, holdcmd.WaitOption}, consumerOptions...),
 			Summary: "handle one job, or print and remove it",
 			Details: `PROGRAM gets the job as help queue work describes. take forwards signals to it, and exits with its
 status.
@@ -98,11 +92,11 @@ status.
   cox queue take thumbnails --wait 1m -- ./resize`,
 			Run: onQueue(takeItem),
 		}, {
-			Syntax:  parse.Syntax{Name: "progress", Args: "DATA", ArgsMin: 1, ArgsMax: 1},
+			Name: "progress", Args: "DATA", ArgsMin: 1, ArgsMax: 1,
 			Summary: "report progress from the program of work or take",
 			Run:     reportProgress,
 		}, {
-			Syntax:  parse.Syntax{Name: "job", Args: "NAME ID", ArgsMin: 2, ArgsMax: 2, Paths: 1, Options: []parse.Option{awaitOption}},
+			Name: "job", Args: "NAME ID", ArgsMin: 2, ArgsMax: 2, Paths: 1, Options: []parse.Option{awaitOption},
 			Summary: "show a job's state, errors, progress and result",
 			Details: `A job that has left the queue is unknown, unless it was aborted or its worker has stored a result.
 The exit status is then 1.
@@ -110,51 +104,43 @@ The exit status is then 1.
   cox queue job thumbnails 500-0000000007 --wait`,
 			Run: onQueue(showJob), ReadOnly: command.Always,
 		}, {
-			Syntax:  parse.Syntax{Name: "items", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Name: "items", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 			Summary: "list the jobs by priority and age",
 			Run:     onQueue(listItems), ReadOnly: command.Always,
 		}, {
-			Syntax:  parse.Syntax{Name: "failed", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Name: "failed", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 			Summary: "list the failed jobs with their last error",
 			Run:     onQueue(listFailed), ReadOnly: command.Always,
 		}, {
-			Syntax: parse.Syntax{
-				Name: "requeue", Args: "NAME ID|--all", ArgsMin: 1, ArgsMax: 2, Paths: 1,
-				Options: []parse.Option{parse.Flag("", "all", "every failed job instead of one ID")},
-			},
+			Name: "requeue", Args: "NAME ID|--all", ArgsMin: 1, ArgsMax: 2, Paths: 1,
+			Options: []parse.Option{parse.Flag("", "all", "every failed job instead of one ID")},
 			Summary: "retry failed jobs in their own queue",
 			Run:     onQueue(requeueItems),
 		}, {
-			Syntax: parse.Syntax{
-				Name: "cancel", Args: "NAME ID", ArgsMin: 2, ArgsMax: 2, Paths: 1,
-				Options: []parse.Option{itemDataOption},
-			},
+			Name: "cancel", Args: "NAME ID", ArgsMin: 2, ArgsMax: 2, Paths: 1,
+			Options: []parse.Option{itemDataOption},
 			Summary: "remove a job that is not claimed",
 			Run:     onQueue(cancelItem),
 		}, {
-			Syntax:  parse.Syntax{Name: "abort", Args: "NAME ID", ArgsMin: 2, ArgsMax: 2, Paths: 1},
+			Name: "abort", Args: "NAME ID", ArgsMin: 2, ArgsMax: 2, Paths: 1,
 			Summary: "remove a job, and stop it if it is running",
 			Run:     onQueue(abortJob),
 		}, {
-			Syntax: parse.Syntax{
-				Name: "move", Args: "NAME ID|--all --to NAME", ArgsMin: 1, ArgsMax: 2, Paths: 1,
-				Options: []parse.Option{moveToOption, parse.Flag("", "all", "every job that has not failed instead of one ID")},
-			},
+			Name: "move", Args: "NAME ID|--all --to NAME", ArgsMin: 1, ArgsMax: 2, Paths: 1,
+			Options: []parse.Option{moveToOption, parse.Flag("", "all", "every job that has not failed instead of one ID")},
 			Summary: "move unclaimed jobs to another queue",
 			Run:     onQueue(moveItems),
 		}, {
-			Syntax:  parse.Syntax{Name: "pause", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Name: "pause", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 			Summary: "stop deliveries",
 			Run:     onQueue(pauseQueue),
 		}, {
-			Syntax:  parse.Syntax{Name: "resume", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Name: "resume", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 			Summary: "continue deliveries",
 			Run:     onQueue(resumeQueue),
 		}, {
-			Syntax: parse.Syntax{
-				Name: "schedule", Args: "NAME SCHEDULE CRON [DATA]", ArgsMin: 3, ArgsMax: 4, Paths: 1,
-				Options: []parse.Option{zoneOption, runMissedOption, priorityOption, parse.DataFile},
-			},
+			Name: "schedule", Args: "NAME SCHEDULE CRON [DATA]", ArgsMin: 3, ArgsMax: 4, Paths: 1,
+			Options: []parse.Option{zoneOption, runMissedOption, priorityOption, parse.DataFile},
 			Summary: "add a job at each due time",
 			Details: `CRON has five fields, or six with seconds first. Workers add the due jobs, so a schedule is overdue
 while its queue has none.
@@ -162,19 +148,19 @@ while its queue has none.
   cox queue schedule reports nightly '0 3 * * *' --zone Europe/Berlin`,
 			Run: onQueue(addSchedule),
 		}, {
-			Syntax:  parse.Syntax{Name: "unschedule", Args: "NAME SCHEDULE", ArgsMin: 2, ArgsMax: 2, Paths: 1},
+			Name: "unschedule", Args: "NAME SCHEDULE", ArgsMin: 2, ArgsMax: 2, Paths: 1,
 			Summary: "remove a schedule",
 			Run:     onQueue(unschedule),
 		}, {
-			Syntax:  parse.Syntax{Name: "schedules", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Name: "schedules", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 			Summary: "list the schedules and their next runs",
 			Run:     onQueue(listSchedules), ReadOnly: command.Always,
 		}, {
-			Syntax:  parse.Syntax{Name: "length", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Name: "length", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 			Summary: "count the jobs that have not failed",
 			Run:     onQueue(queueLength), ReadOnly: command.Always,
 		}, {
-			Syntax:  parse.Syntax{Name: "list", Args: "[NAME]", ArgsMax: 1, Paths: 1},
+			Name: "list", Args: "[NAME]", ArgsMax: 1, Paths: 1,
 			Summary: "list the queues in use under /queues, or under NAME",
 			Run:     onQueue(queueList), ReadOnly: command.Always,
 		}},

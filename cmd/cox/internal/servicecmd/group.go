@@ -14,7 +14,7 @@ import (
 
 func GroupVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:            parse.Syntax{Name: "group"},
+		Name:              "group",
 		TimeoutPerRequest: true, Group: "Coordination",
 		Summary: "join, list or watch a group",
 		Details: `A relative NAME is resolved under /groups.
@@ -23,10 +23,8 @@ func GroupVerb() *command.Verb {
   group list web
   cox group watch --json web`,
 		Subcommands: []*command.Verb{{
-			Syntax: parse.Syntax{
-				Name: "join", Args: "NAME [MEMBER] [METADATA]", ArgsMin: 1, ArgsMax: 3, Paths: 1, Program: true,
-				Options: []parse.Option{holdcmd.SessionOption},
-			},
+			Name: "join", Args: "NAME [MEMBER] [METADATA]", ArgsMin: 1, ArgsMax: 3, Paths: 1, Program: true,
+			Options: []parse.Option{holdcmd.SessionOption},
 			Summary: "be a member until PROGRAM exits or you press Ctrl-C",
 			Details: `Registers this process as MEMBER, or under a generated name. If another session holds the name, cox
 reports that on stderr and waits. If a single command loses its session, it rejoins with a new one
@@ -36,11 +34,11 @@ receives COXSWAIN_MEMBER and COXSWAIN_SERVERS in its environment.
   cox group join web host-7 '{"port":8080}' -- ./server`,
 			Run: holdcmd.Under(layout.GroupsRoot, joinGroup),
 		}, {
-			Syntax:  parse.Syntax{Name: "list", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Name: "list", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 			Summary: "print the members",
 			Run:     holdcmd.Under(layout.GroupsRoot, listMembers), ReadOnly: command.Always,
 		}, {
-			Syntax:  parse.Syntax{Name: "watch", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1},
+			Name: "watch", Args: "NAME", ArgsMin: 1, ArgsMax: 1, Paths: 1,
 			Summary: "print the members, and their changes until Ctrl-C",
 			Run:     holdcmd.Under(layout.GroupsRoot, watchMembers),
 		}},

@@ -23,7 +23,7 @@ const (
 
 func ServiceVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:            parse.Syntax{Name: "service"},
+		Name:              "service",
 		TimeoutPerRequest: true, Group: "Coordination",
 		Summary: "register or discover service instances",
 		Details: `Services are stored under /services.
@@ -32,15 +32,13 @@ func ServiceVerb() *command.Verb {
   service list web
   cox service watch --json web`,
 		Subcommands: []*command.Verb{{
-			Syntax: parse.Syntax{
-				Name: "register", Args: "NAME ID ADDRESS", ArgsMin: 3, ArgsMax: 3, Program: true,
-				Options: []parse.Option{
-					parse.Setting("", "tags", "TAG,…", "tags for the registered instance"),
-					parse.Setting("", "check", "COMMAND", "health check command, run with sh -c; status 0 passes"),
-					parse.Setting("", "ttl", "DURATION", "mark the instance critical after this long without a passing check (default 30s); checks run three times per period"),
-					parse.Flag("", "persistent", "register and return immediately; the instance stays until deregister"),
-					holdcmd.SessionOption,
-				},
+			Name: "register", Args: "NAME ID ADDRESS", ArgsMin: 3, ArgsMax: 3, Program: true,
+			Options: []parse.Option{
+				parse.Setting("", "tags", "TAG,…", "tags for the registered instance"),
+				parse.Setting("", "check", "COMMAND", "health check command, run with sh -c; status 0 passes"),
+				parse.Setting("", "ttl", "DURATION", "mark the instance critical after this long without a passing check (default 30s); checks run three times per period"),
+				parse.Flag("", "persistent", "register and return immediately; the instance stays until deregister"),
+				holdcmd.SessionOption,
 			},
 			Summary: "keep an instance registered until PROGRAM exits or you press Ctrl-C",
 			Details: `ADDRESS is HOST:PORT. Without --check, the instance is healthy as long as cox is running. With
@@ -59,23 +57,21 @@ keeps its health, and deregister removes it.
   service register --persistent db main 10.0.0.9:5432`,
 			Run: registerService,
 		}, {
-			Syntax:  parse.Syntax{Name: "deregister", Args: "NAME ID", ArgsMin: 2, ArgsMax: 2},
+			Name: "deregister", Args: "NAME ID", ArgsMin: 2, ArgsMax: 2,
 			Summary: "remove a persistent instance",
 			Run:     deregister,
 		}, {
-			Syntax: parse.Syntax{
-				Name: "list", Args: "[NAME]", ArgsMax: 1,
-				Options: []parse.Option{
-					parse.Setting("", "tag", "TAG", "only the instances with this tag"),
-					parse.Setting("", "tags", "TAG,…", "only the instances with all of these tags"),
-				},
+			Name: "list", Args: "[NAME]", ArgsMax: 1,
+			Options: []parse.Option{
+				parse.Setting("", "tag", "TAG", "only the instances with this tag"),
+				parse.Setting("", "tags", "TAG,…", "only the instances with all of these tags"),
 			},
 			Summary: "print all services, or the instances of one",
 			Details: `  service list
   service list web --tag canary`,
 			Run: listServices, ReadOnly: command.Always,
 		}, {
-			Syntax:  parse.Syntax{Name: "watch", Args: "NAME", ArgsMin: 1, ArgsMax: 1},
+			Name: "watch", Args: "NAME", ArgsMin: 1, ArgsMax: 1,
 			Summary: "print a service's instances, and their changes until Ctrl-C",
 			Run:     watchInstances,
 		}},

@@ -8,7 +8,7 @@ import (
 
 func KillSessionVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:  parse.Syntax{Name: "kill-session", Args: "ID", ArgsMin: 1, ArgsMax: 1},
+		Name: "kill-session", Args: "ID", ArgsMin: 1, ArgsMax: 1,
 		Group:   "Session",
 		Summary: "terminate another client's session",
 		Details: `Does not ask for confirmation. The client finds out when it next reaches a server, so a partitioned

@@ -14,11 +14,9 @@ import (
 
 func SessionsVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "sessions",
-			Options: append(slices.Clip(parse.Freshness), parse.Users,
-				parse.Flag("", "watches", "show watches (default on a terminal), and sort by their memory")),
-		},
+		Name: "sessions",
+		Options: append(slices.Clip(parse.Freshness), parse.Users,
+			parse.Flag("", "watches", "show watches (default on a terminal), and sort by their memory")),
 		Group:   "Session",
 		Summary: "list the cluster's sessions",
 		Details: `Sessions are listed oldest first. "server" is the ID of the server a session is attached to. A

@@ -15,13 +15,13 @@ import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/health"
+	"github.com/coxswain-io/coxswain/internal/base/sleep"
 )
 
 func StatusVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{Name: "status", Options: []parse.Option{
-			parse.Flag("", "timing", "show memory, fsync times and round trips (default on a terminal)"),
-		}},
+		Name:    "status",
+		Options: []parse.Option{parse.Flag("", "timing", "show memory, fsync times and round trips (default on a terminal)")},
 		Group:   "Session",
 		Summary: "show cluster health and the state of each server",
 		Details: `Lists each problem with its duration and a suggested fix. Needs one reachable server, not a quorum.
@@ -39,12 +39,8 @@ const statusRetry = 200 * time.Millisecond
 
 func runStatus(c *command.Call) error {
 	cluster, err := client.Health(c.Ctx, c.Endpoint().Config())
-	for c.Endpoint().Patient && onlyRefused(err) && c.Ctx.Err() == nil {
-		select {
-		case <-time.After(statusRetry):
-			cluster, err = client.Health(c.Ctx, c.Endpoint().Config())
-		case <-c.Ctx.Done():
-		}
+	for c.Endpoint().Patient && onlyRefused(err) && sleep.For(c.Ctx, statusRetry) == nil {
+		cluster, err = client.Health(c.Ctx, c.Endpoint().Config())
 	}
 	if err != nil {
 		if errors.Is(err, client.ErrAuthFailed) {

@@ -4,14 +4,13 @@ import (
 	"runtime"
 
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/base/buildinfo"
 )
 
 func VersionVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:  parse.Syntax{Name: "version"},
+		Name:    "version",
 		Group:   "Help",
 		Summary: "print the version of cox",
 		Details: `  version`,

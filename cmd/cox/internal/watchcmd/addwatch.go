@@ -20,13 +20,11 @@ var (
 
 func AddWatchVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "addWatch", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-			Options: []parse.Option{
-				parse.Choice("m", "mode", "MODE", "PERSISTENT watches the node, PERSISTENT_RECURSIVE (default) its subtree", watchModes...),
-				sinceOption, valuesOption,
-				bulk.SkipUnreadableOption,
-			},
+		Name: "addWatch", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+		Options: []parse.Option{
+			parse.Choice("m", "mode", "MODE", "PERSISTENT watches the node, PERSISTENT_RECURSIVE (default) its subtree", watchModes...),
+			sinceOption, valuesOption,
+			bulk.SkipUnreadableOption,
 		},
 		InSession: true, Group: "Watches",
 		Summary: "set a persistent watch",

@@ -2,14 +2,13 @@ package watchcmd
 
 import (
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/command"
-	"github.com/coxswain-io/coxswain/cmd/cox/internal/parse"
 	"github.com/coxswain-io/coxswain/cmd/cox/internal/render"
 	"github.com/coxswain-io/coxswain/internal/base/usertext"
 )
 
 func PrintwatchesVerb() *command.Verb {
 	return &command.Verb{
-		Syntax:  parse.Syntax{Name: "printwatches", Args: "[on|off]", ArgsMax: 1},
+		Name: "printwatches", Args: "[on|off]", ArgsMax: 1,
 		Choices: []string{"on", "off"}, InSession: true, Group: "Watches",
 		Summary: "turn watch event output on or off",
 		Details: `Events are discarded while output is off. One-shot watches still fire and are removed.

@@ -11,16 +11,14 @@ import (
 
 func RemovewatchesVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "removewatches", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
-			Options: []parse.Option{
-				parse.Flag("c", "children", "child watches, set by ls -w"),
-				parse.Flag("d", "data", "data watches, set by get -w, stat -w and exists -w"),
-				parse.Flag("a", "any", "all watches (default)"),
-				parse.Flag("p", "persistent", "the watch set by addWatch -m PERSISTENT"),
-				parse.Flag("r", "recursive", "the recursive watch set by addWatch"),
-				parse.Flag("l", "local", "accepted for zkCli compatibility; watches can always be removed while disconnected"),
-			},
+		Name: "removewatches", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1,
+		Options: []parse.Option{
+			parse.Flag("c", "children", "child watches, set by ls -w"),
+			parse.Flag("d", "data", "data watches, set by get -w, stat -w and exists -w"),
+			parse.Flag("a", "any", "all watches (default)"),
+			parse.Flag("p", "persistent", "the watch set by addWatch -m PERSISTENT"),
+			parse.Flag("r", "recursive", "the recursive watch set by addWatch"),
+			parse.Flag("l", "local", "accepted for zkCli compatibility; watches can always be removed while disconnected"),
 		},
 		InSession: true, Group: "Watches",
 		Summary: "remove this shell's watches on a path",

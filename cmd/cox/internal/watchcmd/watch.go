@@ -24,16 +24,14 @@ var initialOption = parse.Flag("", "initial", "report existing nodes as Created 
 
 func WatchVerb() *command.Verb {
 	return &command.Verb{
-		Syntax: parse.Syntax{
-			Name: "watch", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1, Program: true,
-			Options: []parse.Option{
-				parse.Flag("r", "recursive", "watch the whole subtree"),
-				initialOption, sinceOption, valuesOption,
-				parse.Flag("", "before", "include the data before each change"),
-				parse.Flag("", "times", "include the time at which a node was created or set"),
-				parse.Setting("", "count", "NUMBER", "exit after this many events"),
-				bulk.SkipUnreadableOption,
-			},
+		Name: "watch", Args: "PATH", ArgsMin: 1, ArgsMax: 1, Paths: 1, Program: true,
+		Options: []parse.Option{
+			parse.Flag("r", "recursive", "watch the whole subtree"),
+			initialOption, sinceOption, valuesOption,
+			parse.Flag("", "before", "include the data before each change"),
+			parse.Flag("", "times", "include the time at which a node was created or set"),
+			parse.Setting("", "count", "NUMBER", "exit after this many events"),
+			bulk.SkipUnreadableOption,
 		},
 		TimeoutPerRequest: true, Group: "Watches",
 		Summary: "print changes to a node, or run a program on each",
