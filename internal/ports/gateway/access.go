@@ -16,12 +16,12 @@ import (
 var accessRoutes = []route{
 	{
 		method: "GET", path: "/v1/roots", summary: "list where the caller can start browsing: / if it is readable, else the top nodes of the caller's grants",
-		id: "listRoots", answer: getRoots, params: []param{staleParam},
+		id: "listRoots", answer: getRoots, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, rootsJSON{}}},
 	},
 	{
 		method: "GET", path: "/v1/may/{path...}", summary: "get the caller's permissions (cdrwa) on a node, with the reason for each denial",
-		id: "getPermissions", answer: getPermissions, params: []param{detailsParam, staleParam},
+		id: "getPermissions", answer: getPermissions, params: []param{detailsParam}, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, permissionsJSON{}}},
 	},
 	{
@@ -42,9 +42,6 @@ type rootsJSON struct {
 }
 
 func getRoots(r *request) error {
-	if err := r.queryLevel(); err != nil {
-		return err
-	}
 	roots, err := r.readableRoots()
 	if err != nil {
 		return err
@@ -88,9 +85,6 @@ type audienceJSON struct {
 }
 
 func getPermissions(r *request) error {
-	if err := r.queryLevel(); err != nil {
-		return err
-	}
 	answer := permissionsJSON{Path: r.node(), Why: map[string]string{}}
 	var allowed access.Perms
 	for _, p := range []access.Perms{access.Create, access.Delete, access.Read, access.Write, access.Admin} {

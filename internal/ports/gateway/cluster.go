@@ -15,7 +15,7 @@ var clusterRoutes = []route{
 	},
 	{
 		method: "GET", path: "/v1/whoami", summary: "get the caller's identity",
-		id: "getIdentity", answer: getIdentity, params: []param{staleParam},
+		id: "getIdentity", answer: getIdentity, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, identityJSON{}}},
 	},
 }
@@ -42,9 +42,6 @@ type identityJSON struct {
 }
 
 func getIdentity(r *request) error {
-	if err := r.queryLevel(); err != nil {
-		return err
-	}
 	who, err := r.client.WhoAmI(r.ctx)
 	if err != nil {
 		return err

@@ -28,8 +28,8 @@ var configRoutes = []route{
 	{
 		method: "GET", path: configPath, summary: "read a configuration's JSON value",
 		params: []param{{"version", "version to read instead of the latest", openapi.Integer}, {"history", "list the retained versions, newest first", openapi.Boolean},
-			{"schema", "read the JSON Schema instead of the value; {} if there is none", openapi.Boolean}, followParam, staleParam},
-		id: "getConfig", answer: getConfig, guards: []string{ifMatch, ifNoneMatch},
+			{"schema", "read the JSON Schema instead of the value; {} if there is none", openapi.Boolean}, followParam},
+		id: "getConfig", answer: getConfig, guards: []string{ifMatch, ifNoneMatch}, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, json.RawMessage{}}, {http.StatusOK, mediaJSON, historyJSON{}}, {http.StatusOK, mediaEvents, nodejson.Version{}}, notModified},
 	},
 	{
@@ -71,9 +71,6 @@ func (r *request) configVia(c *client.Client, path string) *jsonConfig {
 }
 
 func getConfig(r *request) error {
-	if err := r.queryLevel(); err != nil {
-		return err
-	}
 	config, path, err := r.config()
 	if err != nil {
 		return err

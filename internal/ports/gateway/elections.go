@@ -20,8 +20,8 @@ const electionPath = "/v1/elections/{name...}"
 var electionRoutes = []route{
 	{
 		method: "GET", path: electionPath, summary: "get the current leader; term is absent if there is none",
-		params: []param{{"follow", "stream leader changes", openapi.Boolean}, sinceParam, staleParam},
-		id:     "getLeader", answer: getElection,
+		params: []param{{"follow", "stream leader changes", openapi.Boolean}, sinceParam},
+		id:     "getLeader", answer: getElection, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, termJSON{}}, {http.StatusOK, mediaEvents, termJSON{}}},
 	},
 	{
@@ -70,9 +70,6 @@ func newTerm(election string, t *recipes.Term) termJSON {
 func (r *request) election() (string, error) { return r.named("election", layout.ElectionsRoot) }
 
 func getElection(r *request) error {
-	if err := r.queryLevel(); err != nil {
-		return err
-	}
 	path, err := r.election()
 	if err != nil {
 		return err

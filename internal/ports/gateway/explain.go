@@ -22,9 +22,8 @@ var explainRoutes = []route{{
 		{"recursive", "cover the whole subtree and report deadlocks", openapi.Boolean},
 		{"unconfirmed", "with recursive, report wait cycles as deadlocks without watching them for 5 s", openapi.Boolean},
 		{"granted", "report when each holder stopped waiting", openapi.Boolean},
-		staleParam,
 	},
-	id: "explain", answer: getExplanation,
+	id: "explain", answer: getExplanation, stale: true,
 	returns: []response{{http.StatusOK, mediaJSON, explanationsJSON{}}},
 }}
 
@@ -50,9 +49,6 @@ func explanationBytes(p inprocess.Peer, path string) int {
 }
 
 func getExplanation(r *request) error {
-	if err := r.queryLevel(); err != nil {
-		return err
-	}
 	recursive, err := r.flag("recursive")
 	if err != nil {
 		return err

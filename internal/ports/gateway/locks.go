@@ -19,7 +19,7 @@ const lockPath = "/v1/locks/{name...}"
 var lockRoutes = []route{
 	{
 		method: "GET", path: lockPath, summary: "get a lock's holders and waiters",
-		id: "getLock", answer: getLock, params: []param{staleParam},
+		id: "getLock", answer: getLock, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, nodejson.Explanation{}}},
 	},
 	{
@@ -52,7 +52,7 @@ func getLock(r *request) error { return r.explainLine(r.lock()) }
 // explainLine responds with the holders and waiters of the lock or semaphore at path. If err is not
 // nil, it fails instead, so that callers can pass both results of a path lookup directly.
 func (r *request) explainLine(path string, err error) error {
-	if err := cmp.Or(r.queryLevel(), err); err != nil {
+	if err != nil {
 		return err
 	}
 	if err := r.expectSubtree(path); err != nil {

@@ -14,8 +14,8 @@ import (
 
 var prometheusRoutes = []route{{
 	method: "GET", path: "/v1/prometheus/targets", summary: "list service instances in Prometheus's HTTP service discovery format",
-	params: []param{{"service", "return only instances of this service", openapi.String}, passingParam, tagParam, staleParam},
-	id:     "listPrometheusTargets", answer: getTargets,
+	params: []param{{"service", "return only instances of this service", openapi.String}, passingParam, tagParam},
+	id:     "listPrometheusTargets", answer: getTargets, stale: true,
 	returns: []response{{http.StatusOK, mediaJSON, []targetGroupJSON{}}},
 }}
 
@@ -29,9 +29,6 @@ type targetGroupJSON struct {
 // unreadable, because Prometheus keeps its targets after an error, but would drop those missing
 // from a partial list.
 func getTargets(r *request) error {
-	if err := r.queryLevel(); err != nil {
-		return err
-	}
 	filter, err := r.instanceFilter()
 	if err != nil {
 		return err

@@ -30,7 +30,7 @@ var queueControlRoutes = []route{
 	},
 	{
 		method: "GET", path: queuePath + "/schedules", summary: "list a queue's schedules with their next runs",
-		id: "listSchedules", answer: getSchedules, params: []param{staleParam},
+		id: "listSchedules", answer: getSchedules, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, schedulesJSON{}}},
 	},
 	{
@@ -105,7 +105,7 @@ func deleteSchedule(r *request) error {
 
 func getSchedules(r *request) error {
 	path, err := r.queue()
-	if err := cmp.Or(r.queryLevel(), err); err != nil {
+	if err != nil {
 		return err
 	}
 	schedules, err := r.schedulesOf(recipes.NewQueue(r.client, path))

@@ -41,13 +41,13 @@ var (
 var queueItemRoutes = []route{
 	{
 		method: "GET", path: "/v1/queues", summary: "list the queues below /queues, or below a confined caller's grants",
-		id: "listQueues", answer: getQueues, params: []param{queuesFormatParam, everywhereParam, staleParam},
+		id: "listQueues", answer: getQueues, params: []param{queuesFormatParam, everywhereParam}, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, queuesJSON{}}, {http.StatusOK, mediaText, ""}},
 	},
 	{
 		method: "GET", path: queuePath + "/items", summary: "count a queue's items by state, and list up to 50 in each state",
-		id: "listItems", answer: getItems,
-		params:  []param{stateParam, {"after", "pagination cursor: a state's entry in the next field of the previous page", openapi.String}, staleParam},
+		id: "listItems", answer: getItems, stale: true,
+		params:  []param{stateParam, {"after", "pagination cursor: a state's entry in the next field of the previous page", openapi.String}},
 		returns: []response{{http.StatusOK, mediaJSON, itemsJSON{}}},
 	},
 	{
@@ -122,7 +122,7 @@ type queueSummaryJSON struct {
 func getQueues(r *request) error {
 	asMetrics, err := r.wantsMetrics()
 	everywhere, flagErr := r.flag(everywhereParam.name)
-	if err := cmp.Or(err, flagErr, r.queryLevel(), r.expectPage("/", 0, false)); err != nil {
+	if err := cmp.Or(err, flagErr, r.expectPage("/", 0, false)); err != nil {
 		return err
 	}
 	roots, err := r.queueRoots()
@@ -269,7 +269,7 @@ func newListedItem(i recipes.ItemInfo) listedItemJSON {
 
 func getItems(r *request) error {
 	path, err := r.queue()
-	if err := cmp.Or(r.queryLevel(), err); err != nil {
+	if err != nil {
 		return err
 	}
 	only := r.query.Get(stateParam.name)

@@ -16,7 +16,7 @@ import (
 var queueJobRoutes = []route{
 	{
 		method: "GET", path: queuePath + "/jobs/{id}", summary: "look up a job; with wait, respond once it has ended or the time is up",
-		id: "getJob", answer: getJob, params: []param{waitParam, staleParam},
+		id: "getJob", answer: getJob, params: []param{waitParam}, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, jobJSON{}}},
 	},
 	{
@@ -54,7 +54,7 @@ type progressJSON struct {
 
 func getJob(r *request) error {
 	path, err := r.queue()
-	if err := cmp.Or(r.queryLevel(), err); err != nil {
+	if err != nil {
 		return err
 	}
 	w, err := r.beginWait()

@@ -29,7 +29,7 @@ var (
 var queueRoutes = []route{
 	{
 		method: "GET", path: queuePath, summary: "count a queue's items, including claimed and delayed ones, but not failed ones",
-		id: "getQueue", answer: getQueue, params: []param{staleParam},
+		id: "getQueue", answer: getQueue, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, queueJSON{}}},
 	},
 	{
@@ -190,7 +190,7 @@ func (r *request) queue() (string, error) { return r.named("queue", layout.Queue
 
 func getQueue(r *request) error {
 	path, err := r.queue()
-	if err := cmp.Or(r.queryLevel(), err); err != nil {
+	if err != nil {
 		return err
 	}
 	described, err := r.describeQueue(path)

@@ -119,6 +119,11 @@ func (r *request) serve() error {
 	if err := r.enterNamespace(); err != nil {
 		return err
 	}
+	if r.route.stale {
+		if err := r.queryLevel(); err != nil {
+			return r.hintNamespace(err)
+		}
+	}
 	return r.hintNamespace(r.route.answer(r))
 }
 

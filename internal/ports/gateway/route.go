@@ -21,6 +21,7 @@ type route struct {
 	optional     bool     // the JSON body may be omitted
 	waitMayVary  bool     // a retry with the same idempotency key may have a different ?wait= or ?take=
 	bundles      bool     // may be part of a bundle; the response must be brief, and one line of JSON
+	stale        bool     // takes ?level=stale, which [request.queryLevel] checks before answer runs
 	returns      []response
 	answer       func(*request) error
 }
@@ -52,7 +53,11 @@ func routes() []route {
 		watchRoutes, serviceRoutes, prometheusRoutes, electionRoutes, configRoutes, namespaceRoutes, usageRoutes, tokenRoutes,
 		semaphoreRoutes, queueRoutes, queueBatchRoutes, queueFailRoutes, queueControlRoutes, queueItemRoutes, limiterRoutes, partitionRoutes, bundleRoutes)
 	for i := range all {
-		all[i].params = append(slices.Clip(all[i].params), namespaceParam)
+		all[i].params = slices.Clip(all[i].params)
+		if all[i].stale {
+			all[i].params = append(all[i].params, staleParam)
+		}
+		all[i].params = append(all[i].params, namespaceParam)
 		if slices.Contains(all[i].guards, keyHeader) {
 			all[i].params = append(all[i].params, sequenceParam)
 		}

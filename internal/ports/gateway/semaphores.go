@@ -19,7 +19,7 @@ const semaphorePath = "/v1/semaphores/{name...}"
 var semaphoreRoutes = []route{
 	{
 		method: "GET", path: semaphorePath, summary: "get a semaphore's holders and waiters",
-		id: "getSemaphore", answer: getSemaphore, params: []param{staleParam},
+		id: "getSemaphore", answer: getSemaphore, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, nodejson.Explanation{}}},
 	},
 	{

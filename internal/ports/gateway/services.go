@@ -18,14 +18,14 @@ import (
 var serviceRoutes = []route{
 	{
 		method: "GET", path: "/v1/services", summary: "list the services that have instances",
-		params: []param{{"instances", "include each service's instances", openapi.Boolean}, staleParam},
-		id:     "listServices", answer: getServices,
+		params: []param{{"instances", "include each service's instances", openapi.Boolean}},
+		id:     "listServices", answer: getServices, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, servicesJSON{}}},
 	},
 	{
 		method: "GET", path: "/v1/services/{name}", summary: "list a service's instances, healthy first; Accept: text/plain returns only addresses",
-		params: []param{passingParam, tagParam, followParam, staleParam},
-		id:     "getService", answer: getService,
+		params: []param{passingParam, tagParam, followParam},
+		id:     "getService", answer: getService, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, serviceJSON{}}, {http.StatusOK, mediaText, ""}, {http.StatusOK, mediaEvents, serviceJSON{}}},
 	},
 	{
@@ -84,9 +84,6 @@ func (s *serviceJSON) add(i *recipes.ServiceInstance) {
 }
 
 func getServices(r *request) error {
-	if err := r.queryLevel(); err != nil {
-		return err
-	}
 	withInstances, err := r.flag("instances")
 	if err != nil {
 		return err
@@ -152,9 +149,6 @@ func (r *request) readableInstances() ([]serviceJSON, error) {
 }
 
 func getService(r *request) error {
-	if err := r.queryLevel(); err != nil {
-		return err
-	}
 	filter, err := r.instanceFilter()
 	if err != nil {
 		return err

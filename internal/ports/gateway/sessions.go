@@ -16,13 +16,13 @@ import (
 var sessionRoutes = []route{
 	{
 		method: "GET", path: "/v1/sessions", summary: "list the cluster's sessions, oldest first",
-		params: []param{limitParam, {"after", "pagination cursor: the next field of the previous page", openapi.String}, staleParam},
-		id:     "listSessions", answer: getSessions,
+		params: []param{limitParam, {"after", "pagination cursor: the next field of the previous page", openapi.String}},
+		id:     "listSessions", answer: getSessions, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, sessionsJSON{}}},
 	},
 	{
 		method: "GET", path: "/v1/sessions/{id}", summary: "get a session and its ephemeral nodes",
-		id: "getSession", answer: getSession, params: []param{staleParam},
+		id: "getSession", answer: getSession, stale: true,
 		returns: []response{{http.StatusOK, mediaJSON, sessionDetailJSON{}}},
 	},
 	{
@@ -44,7 +44,7 @@ type sessionsJSON struct {
 
 func getSessions(r *request) error {
 	limit, err := r.limit()
-	if err := cmp.Or(err, r.queryLevel()); err != nil {
+	if err != nil {
 		return err
 	}
 	limit = cmp.Or(limit, sessionsPage)
@@ -95,9 +95,6 @@ type sessionDetailJSON struct {
 }
 
 func getSession(r *request) error {
-	if err := r.queryLevel(); err != nil {
-		return err
-	}
 	id, err := r.sessionID()
 	if err != nil {
 		return err

@@ -13,8 +13,8 @@ import (
 
 var treeRoutes = []route{{
 	method: "GET", path: "/v1/tree/{path...}", summary: "list a subtree; all pages come from one snapshot",
-	params: []param{limitParam, {"after", "pagination cursor: the next field of the previous page", openapi.String}, {"data", "include values", openapi.Boolean}, staleParam},
-	id:     "listTree", answer: getTree,
+	params: []param{limitParam, {"after", "pagination cursor: the next field of the previous page", openapi.String}, {"data", "include values", openapi.Boolean}},
+	id:     "listTree", answer: getTree, stale: true,
 	returns: []response{{http.StatusOK, mediaJSON, treeJSON{}}},
 }}
 
@@ -26,9 +26,6 @@ type treeJSON struct {
 }
 
 func getTree(r *request) error {
-	if err := r.queryLevel(); err != nil {
-		return err
-	}
 	limit, err := r.limit()
 	if err != nil {
 		return err
