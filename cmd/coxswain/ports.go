@@ -33,7 +33,7 @@ import (
 func listenAdmin(o *options) (*admin.Listener, error) {
 	address, files := o.adminAddr, o.ClientTLS
 	if files.Cert == "" || loopback(address) {
-		return admin.Listen(address, nil)
+		return admin.Listen(address)
 	}
 	// Pass no logger, because the client port already logs reloads of these files.
 	credentials, err := tlsfiles.Load(files, "admin port", zerolog.Nop())
@@ -45,9 +45,9 @@ func listenAdmin(o *options) (*admin.Listener, error) {
 		auth = tls.NoClientCert
 	}
 	if o.ClientPlaintext {
-		return admin.ListenMixed(address, nil, credentials.ServerConfig(auth, nil))
+		return admin.ListenMixed(address, credentials.ServerConfig(auth, nil))
 	}
-	return admin.ListenTLS(address, nil, credentials.ServerConfig(auth, nil))
+	return admin.ListenTLS(address, credentials.ServerConfig(auth, nil))
 }
 
 func (o *options) adminUsesTLS() bool {
@@ -80,7 +80,7 @@ func (p *adminPorts) waiting(what string) {
 }
 
 func (p *adminPorts) openSocket() (err error) {
-	p.socket, err = admin.ListenSocket(p.dataDir, nil, nil)
+	p.socket, err = admin.ListenSocket(p.dataDir)
 	if err == nil {
 		p.socket.Handle(profilesPath, profiles())
 	}

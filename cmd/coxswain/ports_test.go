@@ -29,7 +29,7 @@ func TestClosingPortsCompletesUnreadResponses(t *testing.T) {
 	g := gateways{http: httpPort, log: zerolog.Nop()}
 	defer g.close(t.Context())
 	g.started(s)
-	adminPort, err := admin.Listen("127.0.0.1:0", nil)
+	adminPort, err := admin.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,9 +124,10 @@ func TestProfilesAreServedOnlyOnTheSocket(t *testing.T) {
 	defer os.RemoveAll(dir)
 	p := adminPorts{dataDir: dir, log: zerolog.Nop()}
 	defer p.close()
-	if p.port, err = admin.Listen("127.0.0.1:0", s); err != nil {
+	if p.port, err = admin.Listen("127.0.0.1:0"); err != nil {
 		t.Fatal(err)
 	}
+	p.port.Started(s, nil)
 	expect := func(network string, l *admin.Listener, status int) {
 		t.Helper()
 		dial := func(context.Context, string, string) (net.Conn, error) { return net.Dial(network, l.Addr()) }

@@ -138,10 +138,11 @@ func statusOf(t *testing.T, method, addr, path string) int {
 func noChangesByHTTP(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.Start(t, 1)
-	l, err := admin.Listen("127.0.0.1:0", cluster.Server(0))
+	l, err := admin.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	l.Started(cluster.Server(0), nil)
 	defer l.Close(context.Background())
 	for _, path := range []string{"/backup", "/restore", "/snapshot", "/commands/snapshot", "/commands/restore", "/members/remove?id=1", "/level?to=3"} {
 		for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodPut} {

@@ -46,18 +46,22 @@ type Listener struct {
 // handler wraps an http.Handler, because all values in an atomic.Value must have the same type.
 type handler struct{ http.Handler }
 
-// Listen serves the status of s on addr (host:port; port 0 picks a free one). If s is nil, the
-// server is reported as starting, alive but not ready, until [Listener.Started] is called.
-func Listen(addr string, s *server.Server) (*Listener, error) {
+// Listen serves the admin endpoints on addr (host:port; port 0 picks a free one). The server is
+// reported as starting, alive but not ready, until [Listener.Started] is called.
+func Listen(addr string) (*Listener, error) {
+	listener, err := listenTCP(addr)
+	if err != nil {
+		return nil, err
+	}
+	return start(listener), nil
+}
+
+func listenTCP(addr string) (net.Listener, error) {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("admin address %s: %w: choose another --admin-addr, or off for no admin port", addr, err)
 	}
-	listener = budget.LimitSockets(listener)
-	if s == nil {
-		return start(listener, starting(startingText)), nil
-	}
-	return start(listener, Handler(s)), nil
+	return budget.LimitSockets(listener), nil
 }
 
 // startingText is the response for a starting server until [Listener.Waiting] supplies a more
@@ -96,15 +100,15 @@ func asksForPage(r *http.Request) bool {
 // ConsolePaths are the path prefixes of the console and its API.
 var ConsolePaths = []string{"/console/", "/v1/"}
 
-func start(listener net.Listener, h http.Handler) *Listener {
-	l := newListener(listener.Addr(), h)
+func start(listener net.Listener) *Listener {
+	l := newListener(listener.Addr())
 	l.run(listener)
 	return l
 }
 
-func newListener(addr net.Addr, h http.Handler) *Listener {
+func newListener(addr net.Addr) *Listener {
 	l := &Listener{addr: addr, ended: make(chan struct{})}
-	l.serve.Store(handler{h})
+	l.Waiting(startingText)
 	l.http = http.Server{
 		Handler:           http.HandlerFunc(l.route),
 		ReadHeaderTimeout: headerTimeout, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout + changeTimeout,
@@ -147,9 +151,7 @@ func (l *Listener) Close(ctx context.Context) error {
 	return errors.Join(l.err, err)
 }
 
-// Handler returns a read-only handler that serves the status of s.
-func Handler(s *server.Server) http.Handler { return condition(s) }
-
+// condition returns a read-only handler that serves the status of s.
 func condition(s *server.Server) *http.ServeMux {
 	mux := alive()
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {

@@ -14,7 +14,7 @@ func TestReadyzSaysThatTheDiskIsNearlyFull(t *testing.T) {
 	for watermark, want := range map[uint64]string{1: "", 1 << 60: "of disk left, less than --disk-watermark (1073741824 GiB)"} {
 		cluster := servertest.Start(t, 1, func(c *server.Config) { c.DiskWatermark = watermark })
 		answer := httptest.NewRecorder()
-		admin.Handler(cluster.Server(0)).ServeHTTP(answer, httptest.NewRequest("GET", "/readyz", nil))
+		admin.ControlHandler(cluster.Server(0)).ServeHTTP(answer, httptest.NewRequest("GET", "/readyz", nil))
 		if got := answer.Body.String(); answer.Code != 200 || !strings.HasPrefix(got, "ready\n") || !strings.Contains(got, want) || want == "" && got != "ready\n" {
 			t.Errorf("with a watermark of %d bytes: %d %q", watermark, answer.Code, got)
 		}

@@ -50,12 +50,12 @@ func TestWhatIsWrongIsSaidWithoutAQuorum(t *testing.T) {
 			t.Errorf("%+v", c)
 		}
 		answer := httptest.NewRecorder()
-		admin.Handler(cluster.Server(0)).ServeHTTP(answer, httptest.NewRequest("GET", "/readyz", nil))
+		admin.ControlHandler(cluster.Server(0)).ServeHTTP(answer, httptest.NewRequest("GET", "/readyz", nil))
 		if got := answer.Body.String(); answer.Code != 503 || !strings.Contains(got, "no quorum: servers 2 and 3 do not answer") {
 			t.Errorf("/readyz: %d %s", answer.Code, got)
 		}
 		answer = httptest.NewRecorder()
-		admin.Handler(cluster.Server(0)).ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
+		admin.ControlHandler(cluster.Server(0)).ServeHTTP(answer, httptest.NewRequest("GET", "/metrics", nil))
 		if !strings.Contains(answer.Body.String(), `coxswain_problem{code="no-quorum"} 1`) {
 			t.Error("the metric does not show it")
 		}

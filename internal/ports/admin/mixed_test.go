@@ -8,7 +8,7 @@ import (
 )
 
 func TestIdleConnectionsDoNotDelayProbesOfMixedPort(t *testing.T) {
-	l, err := ListenMixed("127.0.0.1:0", nil, new(tls.Config))
+	l, err := ListenMixed("127.0.0.1:0", new(tls.Config))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,12 +37,10 @@ func SocketPath(dataDir string) (string, error) {
 	return path, nil
 }
 
-// ListenSocket serves [ControlHandler] on a unix socket in the data directory, which only the
-// server's user can open. s must be running on that directory, because ListenSocket removes any
-// socket left by an earlier process. reload handles POST /reload; if it is nil, that path is not
-// served. If s is nil, the caller must have locked the directory, and the server is reported as
-// starting until [Listener.Control] is called.
-func ListenSocket(dataDir string, s *server.Server, reload func() (Reloaded, error)) (*Listener, error) {
+// ListenSocket listens on a unix socket in the data directory, which only the server's user can
+// open. The caller must have locked the directory, because ListenSocket removes any socket left by
+// an earlier process. The server is reported as starting until [Listener.Control] is called.
+func ListenSocket(dataDir string) (*Listener, error) {
 	path, err := SocketPath(dataDir)
 	if err != nil {
 		return nil, err
@@ -59,32 +57,22 @@ func ListenSocket(dataDir string, s *server.Server, reload func() (Reloaded, err
 	if err := os.Chmod(path, 0o600); err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
-	if s == nil {
-		return start(listener, starting(startingText)), nil
-	}
-	return start(listener, controlled(s, reload)), nil
+	return start(listener), nil
 }
 
 // Control makes l, which must come from [ListenSocket], serve [ControlHandler] from now on, and pass
-// the requests that match pattern to h. reload is as in ListenSocket.
+// the requests that match pattern to h. reload handles POST /reload.
 func (l *Listener) Control(s *server.Server, reload func() (Reloaded, error), pattern string, h http.Handler) {
-	mux := controlled(s, reload)
+	mux := ControlHandler(s)
+	mux.HandleFunc("POST /reload", func(w http.ResponseWriter, _ *http.Request) {
+		if done, err := reload(); err != nil {
+			replyJSON(w, http.StatusConflict, Failure{err.Error()})
+		} else {
+			replyJSON(w, http.StatusOK, done)
+		}
+	})
 	mux.Handle(pattern, h)
 	l.serve.Store(handler{mux})
-}
-
-func controlled(s *server.Server, reload func() (Reloaded, error)) *http.ServeMux {
-	mux := ControlHandler(s)
-	if reload != nil {
-		mux.HandleFunc("POST /reload", func(w http.ResponseWriter, _ *http.Request) {
-			if done, err := reload(); err != nil {
-				replyJSON(w, http.StatusConflict, Failure{err.Error()})
-			} else {
-				replyJSON(w, http.StatusOK, done)
-			}
-		})
-	}
-	return mux
 }
 
 // Reloaded is the result of reloading a server's settings.

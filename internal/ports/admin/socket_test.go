@@ -57,10 +57,11 @@ func closed(t *testing.T, l *admin.Listener) {
 
 func TestByTCPNothingCanBeChanged(t *testing.T) {
 	cluster := servertest.Start(t, 1)
-	l, err := admin.Listen("127.0.0.1:0", cluster.Server(0))
+	l, err := admin.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	l.Started(cluster.Server(0), nil)
 	defer closed(t, l)
 	base := "http://" + l.Addr()
 	if code, status, _ := request(t, http.DefaultClient, http.MethodGet, base+"/status"); code != http.StatusOK || status.Leader != 1 {
@@ -91,10 +92,11 @@ func TestTheSocketAnswersChanges(t *testing.T) {
 	if err := os.WriteFile(path, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	l, err := admin.ListenSocket(dir, cluster.Server(0), nil)
+	l, err := admin.ListenSocket(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
+	l.Control(cluster.Server(0), func() (admin.Reloaded, error) { return admin.Reloaded{}, nil }, "/other/", http.NotFoundHandler())
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("%v, %v", info, err)
 	}
@@ -139,7 +141,7 @@ func TestTheSocketAnswersChanges(t *testing.T) {
 
 func TestAPathThatIsTooLongIsSaid(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), strings.Repeat("x", 100))
-	if _, err := admin.ListenSocket(dir, nil, nil); !errors.Is(err, admin.ErrPathTooLong) || !strings.Contains(err.Error(), dir) {
+	if _, err := admin.ListenSocket(dir); !errors.Is(err, admin.ErrPathTooLong) || !strings.Contains(err.Error(), dir) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -147,7 +149,7 @@ func TestAPathThatIsTooLongIsSaid(t *testing.T) {
 // TestAliveBeforeTheServer: the first start of a server may wait for others for long. Meanwhile its process is alive, says that it is
 // not ready and why, and lists what can be asked.
 func TestAliveBeforeTheServer(t *testing.T) {
-	l, err := admin.Listen("127.0.0.1:0", nil)
+	l, err := admin.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,19 +3,15 @@ package admin
 import (
 	"bytes"
 	"crypto/tls"
-	"fmt"
 	"io"
 	"log"
 	"math"
-	"net"
 	"net/http"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/coxswain-io/coxswain/internal/network/tlsfiles"
-	"github.com/coxswain-io/coxswain/internal/service/budget"
-	"github.com/coxswain-io/coxswain/server"
 )
 
 // openPaths are the paths that need no client certificate, because health probes do not send one.
@@ -23,36 +19,33 @@ var openPaths = []string{"/livez", "/healthz", "/readyz"}
 
 // ListenTLS is like [Listen], but serves HTTPS. If config verifies client certificates, all paths
 // require one, except for the health probes and the console.
-func ListenTLS(addr string, s *server.Server, config *tls.Config) (*Listener, error) {
-	return listenTLS(addr, s, config, false)
+func ListenTLS(addr string, config *tls.Config) (*Listener, error) {
+	return listenTLS(addr, config, false)
 }
 
 // ListenMixed is like [Listen], but also serves HTTPS, for a migration to TLS. No path needs a certificate.
-func ListenMixed(addr string, s *server.Server, config *tls.Config) (*Listener, error) {
-	return listenTLS(addr, s, config, true)
+func ListenMixed(addr string, config *tls.Config) (*Listener, error) {
+	return listenTLS(addr, config, true)
 }
 
-func listenTLS(addr string, s *server.Server, config *tls.Config, plaintext bool) (*Listener, error) {
-	listener, err := net.Listen("tcp", addr)
+func listenTLS(addr string, config *tls.Config, plaintext bool) (*Listener, error) {
+	listener, err := listenTCP(addr)
 	if err != nil {
-		return nil, fmt.Errorf("admin address %s: %w: choose another --admin-addr, or off for no admin port", addr, err)
+		return nil, err
 	}
-	l := newListener(listener.Addr(), starting(startingText))
-	if s != nil {
-		l.Started(s, nil)
-	}
+	l := newListener(listener.Addr())
 	l.http.ErrorLog = log.New(withoutHandshakes{os.Stderr}, "", log.LstdFlags)
 	if plaintext {
 		// Do not limit the number of connections that have sent nothing yet; as on a plaintext
 		// port, they just time out. With a limit, idle connections could use up the slots and delay
 		// health probes.
-		l.run(tlsfiles.NewMixedListener(budget.LimitSockets(listener), config, math.MaxInt32))
+		l.run(tlsfiles.NewMixedListener(listener, config, math.MaxInt32))
 		return l, nil
 	}
 	if config.ClientAuth >= tls.VerifyClientCertIfGiven {
 		l.http.Handler = certified(l.http.Handler)
 	}
-	l.run(tls.NewListener(budget.LimitSockets(listener), config))
+	l.run(tls.NewListener(listener, config))
 	return l, nil
 }
 

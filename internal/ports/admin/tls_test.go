@@ -22,10 +22,11 @@ func TestWhoMayReadByTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := admin.ListenTLS("127.0.0.1:0", servertest.Start(t, 1).Server(0), credentials.ServerConfig(tls.VerifyClientCertIfGiven, nil))
+	l, err := admin.ListenTLS("127.0.0.1:0", credentials.ServerConfig(tls.VerifyClientCertIfGiven, nil))
 	if err != nil {
 		t.Fatal(err)
 	}
+	l.Started(servertest.Start(t, 1).Server(0), nil)
 	defer closed(t, l)
 	get := func(config *tls.Config, path string) int {
 		t.Helper()
