@@ -9,10 +9,7 @@ type parts struct {
 	n       int
 }
 
-const (
-	partHeadBytes = 4 + 1 + 4
-	noCode        = Code(-1) // placeholder in parts that carry no code
-)
+const noCode = Code(-1) // placeholder in parts that carry no code
 
 // PartResponse returns the operation code with which to respond to r when it succeeds as part of a
 // multi or multiRead. As in ZooKeeper 3.9, a create2 and the creation of a container or TTL node
