@@ -29,7 +29,7 @@ var layers = []string{
 	"recipes",
 	"internal/frontend internal/standby",
 	"server internal/ports",
-	"cmd bench examples deploy docs internal/test server/servertest internal/frontend/reference/api",
+	"cmd bench examples deploy docs internal/test server/servertest",
 }
 
 // importable lists the packages that other modules can import, apart from those in bench.

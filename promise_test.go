@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/frontend/reference/promise"
+	"github.com/coxswain-io/coxswain/internal/test/support/promise"
 )
 
 var loadOnce = sync.OnceValues(func() (*promise.API, error) { return promise.Load(".") })

@@ -117,7 +117,7 @@ def copy_pages() -> None:
 def generate_references() -> None:
     for program in "cox", "coxswain":
         write(REFERENCE / f"{program}.md", run(GO, "run", "-tags=reference", f"./cmd/{program}", "markdown"))
-    run(GO, "run", "./internal/frontend/reference/api", REFERENCE)
+    run(GO, "run", "./internal/test/support/apireference", REFERENCE)
     routes = openapi.render(json.loads((REFERENCE / "openapi.json").read_text()))
     write(REFERENCE / "http/routes.md", "\n".join(routes) + "\n")
     write(REFERENCE / "http.md", "\nThis site also has a copy of [the OpenAPI document](openapi.json).\n")

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/coxswain-io/coxswain/internal/frontend/reference/promise"
+	"github.com/coxswain-io/coxswain/internal/test/support/promise"
 	"github.com/coxswain-io/coxswain/internal/test/support/releases"
 )
 

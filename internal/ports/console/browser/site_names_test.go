@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/coxswain-io/coxswain/internal/base/metric"
-	"github.com/coxswain-io/coxswain/internal/frontend/reference/promise"
+	"github.com/coxswain-io/coxswain/internal/test/support/promise"
 )
 
 // nameKind is a set of names that the site must define.

@@ -1,5 +1,5 @@
-// Command api writes the inputs of the site's API references into a directory: openapi.json, and
-// a Markdown page in go/ for each Go package that applications use. Run it in the module's root.
+// Command apireference writes the inputs of the site's API references into a directory: openapi.json,
+// and a Markdown page in go/ for each Go package that applications use. Run it in the module's root.
 package main
 
 import (
@@ -19,8 +19,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/coxswain-io/coxswain/internal/frontend/reference/promise"
 	"github.com/coxswain-io/coxswain/internal/ports/gateway"
+	"github.com/coxswain-io/coxswain/internal/test/support/promise"
 )
 
 // supporting lists the packages whose pages have only the types that the others' signatures lead to.
