@@ -251,7 +251,7 @@ precompile-releases:
 
 # Tests against other projects' programs; .ci/run lists the Debian packages.
 interop: clients bin/python/bin/pytest
-	$(TEST) -p 4 -tags interop -run TestInterop $$(git grep -l '^//go:build interop' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
+	$(TEST) -p 4 -timeout 20m -tags interop -run TestInterop $$(git grep -l '^//go:build interop' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
 
 # Tests the console in a browser (needs chromium, libnss3-tools, openssl, python3 and npm).
 console-test: clients
