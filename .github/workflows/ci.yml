@@ -17,14 +17,14 @@ jobs:
       options: --init
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the compatibility checks build the released commits
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
           go-version: "1.27"
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v6
         with:
           node-version: 26
       - uses: actions/setup-java@v5

@@ -21,14 +21,14 @@ jobs:
       options: --init --privileged
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # the compatibility checks build the released commits
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
           go-version: "1.27"
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v6
         with:
           node-version: 26
       - uses: actions/setup-java@v5
@@ -39,7 +39,7 @@ jobs:
         with:
           version: v4.2.0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/cache@v4
+      - uses: actions/cache@v5
         if: matrix.part == 'interop' || matrix.part == 'system'
         with:
           path: ~/.cache/coxswain-releases
@@ -52,7 +52,7 @@ jobs:
     container: golang:1.27-bookworm
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -64,7 +64,7 @@ jobs:
     container: golang:1.27-bookworm
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -75,7 +75,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - uses: actions/setup-go@v6
@@ -85,7 +85,7 @@ jobs:
         with:
           python-version: "3.x"
           check-latest: true
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v6
         with:
           node-version: latest
       - run: echo "ls /" | make run
@@ -98,7 +98,7 @@ jobs:
     container: golang:1.27-bookworm # as in release.yml
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"

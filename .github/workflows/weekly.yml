@@ -17,14 +17,14 @@ jobs:
       options: --init --privileged
     timeout-minutes: 330
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # .ci/run would otherwise fetch the history itself
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
           go-version: "1.27"
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v6
         with:
           node-version: 26
       - uses: actions/setup-java@v5
@@ -39,12 +39,12 @@ jobs:
     container: golang:1.27-bookworm
     timeout-minutes: 330
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make fuzz SECONDS=60
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: fuzz-inputs
